@@ -1,3 +1,6 @@
+// The Chart.js setup that all pages share. A canvas cannot use CSS, so colours and sizes are read
+// from the style sheet's variables, and read again when the theme changes.
+
 import {
   BarController,
   BarElement,
@@ -44,10 +47,12 @@ export interface ChartSpec {
   readonly y: Axis;
   readonly tooltip: Partial<TooltipCallbacks<ChartKind>>;
   readonly options: ChartOptions<ChartKind>;
+  /** The space above the plot, in pixels. */
   readonly top: number;
   readonly plugins?: readonly Plugin<ChartKind>[];
 }
 
+/** The charts that have been drawn, by the id of their canvas. */
 export const charts: { [id: string]: PageChart } = {};
 
 export function drawChart(id: string, spec: ChartSpec): void {
@@ -61,6 +66,7 @@ export function drawChart(id: string, spec: ChartSpec): void {
   for (const dataset of series) {
     applyColours(dataset);
   }
+
   charts[id] = new Chart<ChartKind, Value[]>(byId(id, HTMLCanvasElement), {
     type,
     data: { labels: [...labels], datasets: [...series] },
@@ -101,7 +107,8 @@ function redraw(): void {
 function applyColours(series: Series): void {
   const { colour } = series;
   series.borderColor = cssVariable(colour);
-  if (!('pointRadius' in series)) {
+  const isBars = !('pointRadius' in series);
+  if (isBars) {
     series.backgroundColor = lighten(colour);
   } else {
     series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);

@@ -16,7 +16,8 @@ export function logarithmicRange(values: readonly (number | null)[]): readonly [
   let high = 0;
   for (const value of values) {
     if (value !== null) {
-      [low, high] = [Math.min(low, value), Math.max(high, value)];
+      low = Math.min(low, value);
+      high = Math.max(high, value);
     }
   }
   return high === 0 ? [1, 1000] : [low / 1.8, high * 2.5];

@@ -167,8 +167,7 @@ function exampleSpec(request: RunRequest, fixedSeed: number | undefined): RunSpe
 }
 
 function specsOfAllProfiles(request: RunRequest): readonly RunSpec[] {
-  const createSpec = request.backend === 'sim' ? drawSpec : resolveSpec;
-  return Array.from({ length: profileCount }, (_, seed) => createSpec(request, seed));
+  return Array.from({ length: profileCount }, (_, seed) => resolveSpec(request, seed));
 }
 
 /** Takes from `example` the settings that are the same in all runs of its test. */

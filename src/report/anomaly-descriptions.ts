@@ -38,6 +38,7 @@ const edgeDescriptions: Readonly<Record<string, string>> = {
  * self-explanatory.
  */
 export function describeAnomalyKind(kind: string): string | null {
+  // For example, `G1c-realtime` is the kind `G1c` with the scope `realtime`.
   const [, base = kind, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
   const description = ownValue(kindDescriptions, base);
   if (description === undefined) {

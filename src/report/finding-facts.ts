@@ -23,6 +23,8 @@ export function findingFacts(
   });
   const examples = anomalies.filter(({ kind }) => kind === finding.kind).slice(0, maxExamples);
   const violation = anomalies.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
+
+  // A fact without a text is left out.
   const facts = [
     ['Cause', describeCause(explanation)],
     ['Violation', violation?.sentence],
@@ -55,7 +57,8 @@ function describeFaults({ faults }: Results, finding: Finding): string | null {
     return null;
   }
   const names = nameFaults(faults, finding.faults);
-  return names === ''
-    ? describeNoFault(faults, finding)
-    : `${names}${finding.precedesFaults ? '; also seen without a fault' : ''}`;
+  if (names === '') {
+    return describeNoFault(faults, finding);
+  }
+  return finding.precedesFaults ? `${names}; also seen without a fault` : names;
 }

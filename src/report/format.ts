@@ -56,10 +56,11 @@ export function isBlank(value: unknown): boolean {
 
 /** Formats counts, largest first: `timeout × 12, no-leader × 3`. */
 export function formatCounts(counts: ReadonlyMap<string, number>): string {
-  const entries = [...counts].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1));
+  const entries = [...counts].sort(([nameA, countA], [nameB, countB]) => countB - countA || (nameA < nameB ? -1 : 1));
   return entries.map(([name, count]) => `${name} × ${formatCount(count)}`).join(', ');
 }
 
+/** Whether a value is the result of reading the broadcast messages that a node has delivered. */
 export function isDeliveries(value: unknown): value is DeliveriesValue {
   if (!isRecord(value)) {
     return false;
@@ -74,10 +75,13 @@ function previewDeliveries(value: DeliveriesValue, maxLength: number): string {
   if (messages.length === 0) {
     return summary;
   }
+
   const allMessages = messages.map((message) => JSON.stringify(message)).join(', ');
   if (messages.length <= 3 || allMessages.length <= maxLength / 2) {
     return `${summary}: ${truncateText(allMessages, maxLength)}`;
   }
+
+  // Of a long list, show the first two messages and the last.
   const samples = [messages[0], messages[1], messages.at(-1)].map((message) =>
     truncateText(JSON.stringify(message), maxLength / 4),
   );

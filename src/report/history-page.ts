@@ -26,15 +26,22 @@ export function renderHistoryReport(input: ImportedHistory): string {
   const timeline = buildTimeline(input);
   const findings = findingsSection(input, timeline);
   const checks = checksSection(results, noteList('Warnings about the file', warnings));
+
+  // Without timestamps there is no time axis, so the page has only the list of operations.
   const hasTimes = operations.some(({ time }) => time !== undefined);
   const rows = operationsPanel(input, name);
   const timed = html`${overview(timeline, results.outages)}
 <div id="panels">${rows}${chartsSection(results, pairs, timeline)}</div>
 ${faultsSection(input, timeline)}`;
+  const notice =
+    shrunkFrom !== undefined &&
+    shrunkNotice('the original history', shrunkFrom.path, plural(shrunkFrom.operations, 'operation'));
+
+  // The findings come first. If there are none, the checks take their place.
   return renderDocument({
     title: `${verdictLabel(results.valid)} · ${name}`,
     body: html`${verdictHeader(input, name, [`format ${format}`, plural(clientCount(pairs), 'client')])}
-${shrunkFrom !== undefined && shrunkNotice('the original history', shrunkFrom.path, plural(shrunkFrom.operations, 'operation'))}
+${notice}
 ${findings ?? checks}
 ${hasTimes ? timed : rows}
 ${findings !== null && checks}

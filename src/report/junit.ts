@@ -21,6 +21,7 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
     findings.filter(({ kind, related = {} }) =>
       anomalies.some((anomaly) => anomaly.kind === kind || Object.hasOwn(related, anomaly.kind)),
     );
+
   const runCase: JunitCase = {
     group: test.name,
     name: 'run',
@@ -32,16 +33,18 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
       `Run it again: ${test.command}`,
     ].join('\n\n'),
   };
+
   const checkerCases = Object.entries(results.checkers).map(([name, checker]): JunitCase => {
-    const own = findingsOf(checker);
+    const checkerFindings = findingsOf(checker);
     return {
       group: test.name,
       name: `checker ${name}`,
       valid: checker.valid,
-      message: own.map(({ title }) => title).join('; ') || checker.reason,
-      text: own.map(({ text }) => text).join('\n\n') || checker.reason,
+      message: checkerFindings.map(({ title }) => title).join('; ') || checker.reason,
+      text: checkerFindings.map(({ text }) => text).join('\n\n') || checker.reason,
     };
   });
+
   return junitDocument({
     name: test.name,
     startedAt: test.startedAt,
@@ -55,7 +58,7 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
       backend,
       nodes: nodes.join(' '),
       nemeses: nemeses.map(formatNemesis).join(' '),
-      ...(bug === null ? {} : { bug }),
+      bug,
       operations: describeOperationCounts(results.stats),
     },
     cases: [runCase, ...checkerCases],

@@ -27,7 +27,9 @@ export function clientOperations(history: readonly Operation[]): ClientOperation
  */
 export function clientCount(operations: readonly ClientOperation[]): number {
   const names = new Set(operations.map(({ invocation }) => String(invocation.process)));
-  return [...names].filter((name) => !names.has(name.replace(/#\d+$/, '')) || !/#\d+$/.test(name)).length;
+  const suffix = /#\d+$/;
+  const splitOff = [...names].filter((name) => suffix.test(name) && names.has(name.replace(suffix, '')));
+  return names.size - splitOff.length;
 }
 
 function outcomeOf(completion: Operation | null): OperationOutcome {

@@ -1,3 +1,6 @@
+// The data that a page embeds for its script. src/browser imports this file too, so it must not
+// depend on Node.js.
+
 import { type Html, html, scriptJson } from './html.ts';
 
 /** The charts' series, in the order of their legends. */
@@ -82,6 +85,7 @@ export interface TrendsData {
   readonly kinds: readonly (readonly (number | null)[])[];
 }
 
+/** Embeds the data in the element from which the script's `pageData()` reads it. */
 export function dataElement<Data extends ReportData | TrendsData>(data: Data): Html {
   return html`<script type="application/json" id="page-data">${scriptJson(data)}</script>`;
 }

@@ -1,3 +1,7 @@
+// Renders `report.html`, the page of one run. It is a single file that works offline: its styles,
+// script and data are embedded. Text and tables are rendered here. The script (browser/report)
+// draws the charts, the diagram and the long lists, and makes them follow one time cursor.
+
 import { runFiles } from '../controller/store/run-folder.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
 import { renderDocument } from './document.ts';
@@ -16,9 +20,9 @@ import { headerSection } from './sections/header-section.ts';
 import { settingsSection } from './sections/settings-section.ts';
 import { statisticsSection } from './sections/statistics-section.ts';
 import { systemMap } from './sections/system-map.ts';
-import { findTwoLeaders } from './timeline/lanes.ts';
 import { overview } from './timeline/overview.ts';
 import { buildTimeline } from './timeline/timeline.ts';
+import { findTwoLeaders } from './timeline/two-leaders.ts';
 
 export function renderReport(run: ReportInput): string {
   const input = withoutSecrets(run);
@@ -27,13 +31,18 @@ export function renderReport(run: ReportInput): string {
   const timeline = buildTimeline(input);
   const findings = findingsSection(input, timeline, input.explanations, findTwoLeaders(input, timeline));
   const checks = checksSection(results, runLimits(input));
+  const { workload, system, seed } = test.options;
+  const status = input.live === 'running' ? 'running' : verdictLabel(results.valid);
+  const operations = operationsPanel(input, `${runFiles.history} in the run’s folder`);
+
+  // The findings come first. If there are none, the checks take their place.
   return renderDocument({
-    title: `${input.live === 'running' ? 'running' : verdictLabel(results.valid)} · ${test.options.workload.name} on ${test.options.system.name} · seed ${test.options.seed}`,
+    title: `${status} · ${workload.name} on ${system.name} · seed ${seed}`,
     body: html`${headerSection(input)}
 ${shrunkRunNotice(input)}
 ${findings ?? checks}
 ${overview(timeline, results.outages)}
-<div id="panels">${diagramSection(input)}${operationsPanel(input, `${runFiles.history} in the run’s folder`)}${logsPanel(input)}
+<div id="panels">${diagramSection(input)}${operations}${logsPanel(input)}
 ${chartsSection(results, pairs, timeline, rolesFigure(input, timeline))}</div>
 ${faultsSection(input, timeline, systemMap(input, timeline))}
 ${findings !== null && checks}

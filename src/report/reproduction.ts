@@ -1,3 +1,6 @@
+// The parts of a report that let someone else reproduce its run: the data for `raft-chaos replay`,
+// without secrets, and the link from a shrunk run to its original.
+
 import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
 import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
@@ -18,6 +21,7 @@ export function withoutSecrets<Run extends RunData>(run: Run): Run {
     options[name] = redactOption(name, value);
     command = command.replace(shellQuote(`${name}=${value}`), () => shellQuote(`${name}=${options[name]}`));
   }
+
   if (!Object.values(options).includes(redacted)) {
     return run;
   }
@@ -37,7 +41,8 @@ export function embeddedRun(input: ReportInput): Content {
       valid: results.valid,
       // Only the details of a crash identify a failure. Those of other anomalies can be large.
       anomalies: results.anomalies.slice(0, 1).map(({ kind, sentence, details }) => {
-        return { kind, sentence, operations: [], ...(kind === 'node-crash' && { details }) };
+        const anomaly = { kind, sentence, operations: [] };
+        return kind === 'node-crash' && details !== undefined ? { ...anomaly, details } : anomaly;
       }),
     },
     faults: faultPlanOf(input),
@@ -46,6 +51,7 @@ export function embeddedRun(input: ReportInput): Content {
   return html`${rawHtml(embeddedRunTag)}${scriptJson(run, bigintReplacer)}</script>`;
 }
 
+/** The faults that a replay in Docker injects again. A simulated run needs only its seed. */
 function faultPlanOf({ test, operations }: RunData): EmbeddedRun['faults'] {
   try {
     return test.options.backend === 'sim' ? null : extractFaultPlan(operations);

@@ -19,22 +19,11 @@ const maxFaults = 30;
  */
 export function renderSummary(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;
-  const { workload, system, nodes, backend, seed, bug } = test.options;
-  const latency = describeLatency(results.stats);
-  const facts = [
-    plural(nodes.length, 'node'),
-    `backend ${backend}`,
-    ...(results.servers ?? []).map((server) => `server ${server}`),
-    `seed ${seed}`,
-    ...(bug === null ? [] : [`planted bug ${bug}`]),
-    describeOperationCounts(results.stats),
-    describeThroughput(results.stats) ?? [],
-    latency === null ? [] : `latency ${latency}`,
-  ].flat();
+  const { workload, system } = test.options;
   const parts = [
     verdictHeading(results.valid, `${workload.name} on ${system.name}`),
     ...(results.valid === 'unknown' ? [escapeMarkdown(results.summary)] : []),
-    escapeMarkdown(facts.join(' · ')),
+    escapeMarkdown(runFacts(run).join(' · ')),
     ...findings(run, explanations),
     ...list('### Checks', checks(results)),
     ...faults(results),
@@ -46,6 +35,24 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
   return `${parts.join('\n\n')}\n`;
 }
 
+function runFacts({ test, results }: RunData): string[] {
+  const { nodes, backend, seed, bug } = test.options;
+  const { stats, servers = [] } = results;
+  const latency = describeLatency(stats);
+  const facts = [
+    plural(nodes.length, 'node'),
+    `backend ${backend}`,
+    ...servers.map((server) => `server ${server}`),
+    `seed ${seed}`,
+    bug === null ? null : `planted bug ${bug}`,
+    describeOperationCounts(stats),
+    describeThroughput(stats),
+    latency === null ? null : `latency ${latency}`,
+  ];
+  return facts.filter((fact) => fact !== null);
+}
+
+/** Returns the paragraphs of a section with a bulleted list, or none if it is empty. */
 function list(heading: string, items: readonly string[]): string[] {
   return items.length === 0 ? [] : [heading, items.map((item) => `- ${item}`).join('\n')];
 }
@@ -65,10 +72,10 @@ function findings(run: RunData, explanations: readonly Explanation[]): string[] 
 }
 
 function checks({ checkers }: Results): string[] {
-  return Object.entries(checkers).map(
-    ([name, check]) =>
-      `${checkMarks[`${checkOutcome(check)}`]} **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(check.reason, 400))}`,
-  );
+  return Object.entries(checkers).map(([name, check]) => {
+    const mark = checkMarks[`${checkOutcome(check)}`];
+    return `${mark} **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(check.reason, 400))}`;
+  });
 }
 
 function faults(results: Results): string[] {

@@ -3,8 +3,8 @@ import { present } from '../../src/base/assert.ts';
 import { checkListAppend } from '../../src/checker/elle/check.ts';
 import type { Anomaly } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { cycleDiagram } from '../../src/report/sections/anomalies-section.ts';
 import { indexPairs } from '../../src/report/sections/cited-operations.ts';
+import { cycleDiagram } from '../../src/report/sections/cycle-diagram.ts';
 import { atOnce } from '../checker/elle/scripts.ts';
 
 function cycleOf(history: readonly Operation[]): Anomaly {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Operation } from '../../src/history/operation.ts';
-import { observedRoles } from '../../src/report/write-report.ts';
+import { observedRoles } from '../../src/report/timeline/node-traces.ts';
 
 function roleAt(time: number, node: string, role: string, term: number | null = null): Operation {
   return { index: 0, time, type: 'info', process: 'nemesis', f: 'node-role', value: { node, role, term } };

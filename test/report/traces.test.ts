@@ -7,7 +7,7 @@ import { raft } from '../../src/node/raft.ts';
 import { parseTraceLine } from '../../src/raft-rules/parse-trace.ts';
 import { TraceCollector } from '../../src/raft-rules/trace-summary.ts';
 import { commitSteps, laneMarks, roleSegments, silentPeriods } from '../../src/report/timeline/lane-segments.ts';
-import { readTraces } from '../../src/report/write-report.ts';
+import { readTraces } from '../../src/report/timeline/node-traces.ts';
 import { NODES, SECOND, traceStart } from './fixture-run.ts';
 import { flappingTrace, nodeTraces, traceEvents } from './fixture-traces.ts';
 

@@ -41,28 +41,22 @@ export function drawActions(
   lifelines: readonly string[],
   onSelect: (action: ActionSummary) => void,
 ): void {
-  let number = 0;
   const rank = ({ kind }: ActionSummary): number => kinds.indexOf(kind ?? '');
-  const groups = Map.groupBy(
-    actions.toSorted((a, b) => rank(a) - rank(b)),
-    ({ lifeline }) => lifeline,
-  );
-  const elements = [...groups]
-    .sort(([a], [b]) => (a ?? -1) - (b ?? -1))
-    .map(([lifeline, group]) => {
-      const node = lifeline === null ? null : (lifelines[lifeline] ?? '');
-      const buttons = group.map((action) =>
-        h(
-          'li',
-          {},
-          actionButton(action, ++number, () => onSelect(action)),
-        ),
-      );
-      const title = node === null ? null : h('h3', {}, node);
-      const label = node === null ? 'actions' : `at ${node}`;
-      return h('div', { role: 'group', 'aria-label': label }, title, h('ul', {}, buttons));
-    });
+  const sorted = actions.toSorted((a, b) => (a.lifeline ?? -1) - (b.lifeline ?? -1) || rank(a) - rank(b));
+  const listItem = (action: ActionSummary): HTMLElement => {
+    const button = actionButton(action, sorted.indexOf(action) + 1, () => onSelect(action));
+    return h('li', {}, button);
+  };
+
+  const groups = Map.groupBy(sorted, ({ lifeline }) => lifeline);
+  const elements = [...groups].map(([lifeline, group]) => {
+    const node = lifeline === null ? null : (lifelines[lifeline] ?? '');
+    const title = node === null ? null : h('h3', {}, node);
+    const label = node === null ? 'actions' : `at ${node}`;
+    return h('div', { role: 'group', 'aria-label': label }, title, h('ul', {}, group.map(listItem)));
+  });
   byId('actions').replaceChildren(...elements);
+
   const isEnd = actions.length === 0 && path.length > 0;
   const sentences = [
     isEnd ? 'No actions are enabled.' : [],

@@ -1,3 +1,8 @@
+// The script of `raft-chaos model explore`, in which the user walks through a model step by step.
+//
+// The URL's fragment holds the path to the current state. Every control only changes that fragment;
+// the page then fetches the state from the server, and draws it. So links and the back button work.
+
 import type { ModelResponse, SearchResponse, StateResponse } from '../../model/explorer/api.ts';
 import { byId, focusedIndex } from '../dom.ts';
 import { actionButtons, drawActions, focusAction } from './actions.ts';
@@ -50,6 +55,7 @@ async function showState(): Promise<void> {
   if (requestId !== lastRequestId) {
     return;
   }
+
   byId('problem').hidden = true;
   const hadFocus = byId('actions').contains(document.activeElement);
   current = state;
@@ -177,6 +183,7 @@ async function main(): Promise<void> {
   });
   addEventListener('keydown', onKey);
   addEventListener('hashchange', () => void showState());
+
   try {
     const model = await fetchJson<ModelResponse>('/api/model');
     lifelines = model.lifelines;

@@ -28,10 +28,11 @@ export function drawProperties({ properties, path }: StateResponse, search: Sear
       if (property.expectation !== expectation) {
         return [];
       }
-      return [propertyItem(property, path.length - 1, search?.properties[index] ?? null, search?.status === 'done')];
+      return [propertyItem(property, path.length - 1, search?.properties[index] ?? null, search)];
     });
     return items.length === 0 ? [] : [h('h3', {}, title), h('ul', {}, items)];
   });
+
   const container = byId('properties');
   // Leave the page alone if the content is unchanged, so that readers do not lose their place or
   // focus.
@@ -48,25 +49,23 @@ function propertyItem(
   property: PropertyStatus,
   step: number,
   result: PropertyDiscovery | null,
-  isSearched: boolean,
+  search: SearchResponse | null,
 ): HTMLElement {
   const { name, expectation } = property;
   const path = result?.path ?? null;
   const isExample = expectation === 'sometimes';
-  const isGood = (path !== null) === isExample;
+
+  // A path that the search finds is good news for a `sometimes` property, and bad for the others.
+  const isDecided = path !== null || search?.status === 'done';
+  const isGood = isExample ? path !== null : path === null;
+  const tone = isGood ? 'good' : 'bad';
+
   const note = propertyNote(property, step);
-  const link = path && [
-    ' ',
-    h(
-      'a',
-      { href: linkToPath(path) },
-      'show',
-      srOnly(` this ${isExample ? 'example of' : 'counterexample to'} ${name}`),
-    ),
-  ];
+  const linkTarget = srOnly(` this ${isExample ? 'example of' : 'counterexample to'} ${name}`);
+  const link = path && [' ', h('a', { href: linkToPath(path) }, 'show', linkTarget)];
   return h(
     'li',
-    { class: path === null && !isSearched ? 'open' : isGood ? 'good' : 'bad' },
+    { class: isDecided ? tone : 'open' },
     h('strong', {}, name),
     ' ',
     h('span', { class: 'verdict' }, result?.description ?? 'not searched yet'),

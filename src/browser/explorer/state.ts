@@ -13,15 +13,16 @@ export function drawState(current: StateResponse, lifelines: readonly string[]):
   const view = current.state?.kind === 'view' ? current.state : null;
   const before = current.before?.kind === 'view' ? current.before : null;
   drawCurrentStep(current);
+  if (view === null) {
+    byId('cards').replaceChildren(drawLines(current));
+    byId('messages').replaceChildren();
+  } else {
+    const cards = view.nodes.map((node, index) => drawCard(node, before?.nodes[index] ?? null));
+    byId('cards').replaceChildren(...cards);
+    byId('messages').replaceChildren(...messageParts(view.messages, before?.messages ?? null, lifelines));
+  }
+
   byId('cards').className = view === null ? '' : 'cards';
-  byId('cards').replaceChildren(
-    ...(view === null
-      ? [drawLines(current)]
-      : view.nodes.map((node, index) => drawCard(node, before?.nodes[index] ?? null))),
-  );
-  byId('messages').replaceChildren(
-    ...(view === null ? [] : messageParts(view.messages, before?.messages ?? null, lifelines)),
-  );
   byId('legend').hidden = view === null || view.nodes.every(({ log }) => log === null || log.length === 0);
   byId('notes').replaceChildren(...listItems(view?.notes ?? []));
   drawDiagram(current.diagram);
@@ -60,22 +61,19 @@ function drawCard(node: NodeCard, before: NodeCard | null): HTMLElement {
   const changeClass = (value: string, old: string | undefined): string => {
     return before === null || value === old ? '' : 'changed';
   };
+  const facts = fields.map((field) => {
+    const old = before?.fields.find((other) => other.name === field.name)?.value;
+    return h('div', { class: changeClass(field.value, old) }, h('dt', {}, field.name), h('dd', {}, field.value));
+  });
+  const timerList = `${timers.length === 1 ? 'timer' : 'timers'}: ${timers.join(', ')}`;
+
   return h(
     'article',
     { class: `card ${tone}` },
     h('header', {}, h('h3', {}, name), h('span', { class: `status ${changeClass(status, before?.status)}` }, status)),
-    h(
-      'dl',
-      { class: 'facts' },
-      fields.map((field) => {
-        const old = before?.fields.find((other) => other.name === field.name)?.value;
-        return h('div', { class: changeClass(field.value, old) }, h('dt', {}, field.name), h('dd', {}, field.value));
-      }),
-    ),
+    h('dl', { class: 'facts' }, facts),
     log === null ? null : logBoxes(log, before?.log ?? null),
-    timers.length === 0
-      ? null
-      : h('p', { class: 'timers' }, `${timers.length === 1 ? 'timer' : 'timers'}: ${timers.join(', ')}`),
+    timers.length === 0 ? null : h('p', { class: 'timers' }, timerList),
     details.length === 0 ? null : h('ul', { class: 'more' }, listItems(details)),
   );
 }

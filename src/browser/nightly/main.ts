@@ -1,3 +1,5 @@
+// The script of a nightly run's page. It draws the trends, with one point or bar per nightly run.
+
 import type { ChartDataset, Plugin } from 'chart.js';
 import { formatDuration } from '../../base/format.ts';
 import type { TrendsData } from '../../report/page-data.ts';

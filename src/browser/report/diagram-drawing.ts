@@ -1,3 +1,7 @@
+// Draws a sequence diagram in two layers. The steps are an HTML list, whose text wraps and can be
+// selected. Beside it lies an SVG with the lifelines and arrows, laid out by the model checker's
+// code. Lifeline 0 stands for all clients, and each node has one after it.
+
 import { layoutDiagram } from '../../model/diagram-layout.ts';
 import type { DiagramStep } from '../../model/model.ts';
 import { drawLines } from '../../model/sequence-diagram.ts';
@@ -59,6 +63,7 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   const gap = Math.floor(Math.min(Math.max(54, 8 * longest + 12), (0.45 * box.clientWidth) / columns.length));
   box.style.setProperty('--column', `${gap}px`);
   box.style.setProperty('--columns', `${gap * columns.length}px`);
+
   const heights = [...box.querySelectorAll('li')].map((row) => row.getBoundingClientRect().height);
   const lifelineOf = (node: string): number => (nodes.includes(node) ? nodes.indexOf(node) + 1 : -1);
   // The first row lies above the visible area. It stands for the past: earlier crashes, and the
@@ -71,6 +76,7 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
     [past, ...drawn],
     size,
   );
+
   const top = (layout.rows[1]?.y ?? 0) - rowMiddle;
   const width = gap * columns.length;
   const height = heights.reduce((sum, each) => sum + each, 0);
@@ -82,6 +88,10 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
     html`<svg class="sequence" width="${width}" height="${height}" viewBox="0 ${top} ${width} ${height}">${rawHtml(drawLines(layout).join(''))}</svg>`.text;
 }
 
+/** The kinds of steps that have a mark of their own. */
+const markKinds: Partial<Record<ExplanationStep['kind'], DiagramStep['kind']>> = { crash: 'crash', start: 'recover' };
+
+/** Converts the step at `index` to an arrow, or else to a mark on its nodes' lifelines. */
 function diagramStep(
   steps: readonly ExplanationStep[],
   index: number,
@@ -99,12 +109,14 @@ function diagramStep(
     ...markStep(kind === 'lost' ? 'drop' : 'deliver', [receiver], text),
     message: { id: -1, from: sender, sentIn },
   });
+
   if (node !== undefined && client !== undefined) {
     return client === 'request' ? arrow(0, node, row) : arrow(node, 0, row);
   }
+
   const sender = from === undefined ? -1 : lifelineOf(from);
   if (node === undefined || sender < 0) {
-    return markStep(kind === 'crash' ? kind : kind === 'start' ? 'recover' : 'choice', lifelines, text);
+    return markStep(markKinds[kind] ?? 'choice', lifelines, text);
   }
   if (kind === 'late') {
     return { ...markStep('choice', [sender], text), sent: [{ id: index, to: node, label: text }] };

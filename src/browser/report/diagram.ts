@@ -1,9 +1,13 @@
-import { formatDuration, formatSeconds, plural } from '../../base/format.ts';
+// The sequence diagram of a run's report: decides which steps to show for the selected moment, and
+// lets the user move the time cursor through them. diagram-drawing.ts draws them.
+
+import { formatSeconds } from '../../base/format.ts';
 import { type DiagramData, isRoutine, type ShownExplanation } from '../../report/explanation/diagram-data.ts';
 import { type Html, html } from '../../report/html.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { byId, unpack } from '../dom.ts';
 import { type Drawing, drawArrows, stepRows } from './diagram-drawing.ts';
+import { describeOmitted, describeSample, describeTraces, explanationSummary } from './diagram-notes.ts';
 import { currentSelection, onSelect, type Selection, select, setUrlParameters, urlParameters } from './selection.ts';
 
 /** The number of a run's steps that are drawn at once. */
@@ -39,6 +43,7 @@ class Diagram {
     this.#data = data;
     this.#all = steps;
     this.#important = steps.filter((step) => !isRoutine(step));
+
     this.#box.addEventListener('click', ({ target }) => {
       const row = target instanceof Element && !target.closest('details') ? target.closest('[data-row]') : null;
       if (row !== null) {
@@ -53,6 +58,7 @@ class Diagram {
       this.#box.focus({ preventScroll: true });
       this.#selectStep(this.#current + (event.key === 'ArrowUp' ? -1 : 1));
     });
+
     this.#view.addEventListener('change', () => {
       const chosen = data.explanations.find(({ item }) => item === this.#view.value);
       const step = chosen === undefined ? this.#steps[this.#current] : chosen.steps.at(chosen.cause);
@@ -64,29 +70,48 @@ class Diagram {
     });
   }
 
-  show({ at, range, item }: Selection): void {
-    const { explanations, tracesRoles } = this.#data;
-    const isEmpty = at === null && range === null && item === null;
-    const explanation = isEmpty ? explanations[0] : explanations.find((each) => each.item === item);
-    this.#routine.checked = (urlParameters().get('routine') ?? (tracesRoles ? '0' : '1')) === '1';
+  show(selection: Selection): void {
+    const routine = urlParameters().get('routine');
+    this.#routine.checked = routine === null ? !this.#data.tracesRoles : routine === '1';
+    const explanation = this.#explanationFor(selection);
     const steps = explanation?.steps ?? (this.#routine.checked ? this.#all : this.#important);
     const isNewView = steps !== this.#steps;
-    const seconds = at ?? range?.[0] ?? (explanation ? null : 0);
-    const isSameStep = !isNewView && (steps[this.#current]?.timeNs ?? Number.NaN) / 1e9 === seconds;
-    if (!isSameStep) {
-      this.#current = stepAt(steps, seconds, explanation?.cause ?? -1);
-    }
     this.#explanation = explanation;
     this.#steps = steps;
+
+    // Stay on the current step if it has the cursor's time, because others may have that time too.
+    const seconds = selection.at ?? selection.range?.[0] ?? (explanation ? null : 0);
+    const cause = explanation?.cause ?? -1;
+    const currentStep = steps[this.#current];
+    if (isNewView || currentStep === undefined || currentStep.timeNs / 1e9 !== seconds) {
+      this.#current = stepAt(steps, seconds, cause);
+    }
+
     const isDrawn = this.#current >= this.#first && this.#current < this.#first + pageSize;
     if (isNewView || !isDrawn) {
       this.#draw();
     }
+    this.#highlightCurrent();
+    this.#reveal(isNewView && cause >= 0 ? cause : this.#current);
+    this.#showCaptions(seconds);
+  }
+
+  /** The explanation of the selected anomaly, or the first one while nothing is selected. */
+  #explanationFor({ at, range, item }: Selection): ShownExplanation | undefined {
+    const { explanations } = this.#data;
+    const isEmpty = at === null && range === null && item === null;
+    return isEmpty ? explanations[0] : explanations.find((explanation) => explanation.item === item);
+  }
+
+  #highlightCurrent(): void {
     for (const row of this.#box.querySelectorAll('[aria-current]')) {
       row.removeAttribute('aria-current');
     }
     this.#row(this.#current)?.setAttribute('aria-current', 'true');
-    this.#reveal(isNewView && explanation !== undefined && explanation.cause >= 0 ? explanation.cause : this.#current);
+  }
+
+  #showCaptions(seconds: number | null): void {
+    const explanation = this.#explanation;
     this.#view.value = explanation?.item ?? '';
     byId('diagram-detail').hidden = explanation !== undefined;
     byId('diagram-summary').innerHTML = (explanation ? explanationSummary(explanation) : this.#gapNote(seconds)).text;
@@ -97,6 +122,7 @@ class Diagram {
     ].join(' ');
   }
 
+  /** Draws one page of steps around the current one. */
   #draw(): void {
     const all = this.#steps;
     const explanation = this.#explanation;
@@ -106,11 +132,14 @@ class Diagram {
     const noReturn = steps.findIndex(({ timeNs }) => timeNs >= noReturnNs);
     const down = nodesDownAfter(all.slice(0, this.#first));
     this.#drawing = { nodes: this.#data.nodes, steps, down, cause: explanation?.cause ?? -1, noReturn };
+
     const more = (row: number, label: string) =>
       this.#first + row in all && html`<button type="button" class="more" data-row="${row}">${label}</button>`;
     this.#box.innerHTML =
       html`${more(-1, 'Earlier steps')}${stepRows(this.#drawing)}${more(pageSize, 'Later steps')}`.text;
     drawArrows(this.#box, this.#drawing);
+
+    // The arrows must follow when the text of the rows wraps differently.
     this.#resizes.disconnect();
     for (const list of this.#box.querySelectorAll('ol')) {
       this.#resizes.observe(list);
@@ -131,6 +160,7 @@ class Diagram {
     if (row === undefined || (row.top >= top + namesHeight && row.bottom <= bottom)) {
       return;
     }
+
     // Scroll to the top of a row, so that none is cut in half. Near the end, that takes some
     // padding.
     const viewHeight = height - namesHeight;
@@ -182,10 +212,12 @@ function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause
   if (steps[cause] !== undefined && Math.abs(steps[cause].timeNs - seconds * 1e9) < 1e6) {
     return cause;
   }
+
   let best = 0;
   for (const [index, step] of steps.entries()) {
-    const other = steps[best] ?? step;
-    if ((distance(step) - distance(other) || step.priority - other.priority) < 0) {
+    const other = steps[best]!;
+    const isTie = distance(step) === distance(other);
+    if (isTie ? step.priority < other.priority : distance(step) < distance(other)) {
       best = index;
     }
   }
@@ -207,43 +239,4 @@ function nodesDownAfter(steps: readonly ExplanationStep[]): string[] {
     }
   }
   return [...down];
-}
-
-function explanationSummary({ cause, noReturn }: ShownExplanation): Html {
-  const line = noReturn?.timeNs != null && ' The dashed red line across the diagram is this point.';
-  return html`${cause < 0 && html`<p class="note">No single step is known to have caused this. Read the steps from their end.</p>`}${
-    noReturn !== null &&
-    html`<p><b>${noReturn.sentence}</b> <span class="note">A continuation replays the run up to a given time, then uses different random delays, elections, client requests and faults.${line}</span></p>`
-  }`;
-}
-
-function describeOmitted({ omitted: { messages, others } }: ShownExplanation): string {
-  const parts = [messages > 0 && plural(messages, 'message'), others > 0 && plural(others, 'other step')].filter(
-    Boolean,
-  );
-  return parts.length === 0
-    ? ''
-    : `Not shown: ${parts.join(' and ')} that repeat others or matter less to this anomaly.`;
-}
-
-function describeSample({ radiusNs: { important, routine }, momentsNs }: DiagramData): string {
-  const moments =
-    momentsNs.at(-1) === 0
-      ? 'the start of the run'
-      : 'a crash, the start or end of a fault, or a sample of the anomalies';
-  const limits = [
-    routine !== null && `routine steps only within ${formatDuration(routine)}`,
-    important !== null && `important steps only within ${formatDuration(important)}`,
-  ].filter(Boolean);
-  return limits.length === 0 ? '' : `This page has ${limits.join(' and ')} of ${moments}.`;
-}
-
-function describeTraces({ tracedUntilNs }: DiagramData): string {
-  if (tracedUntilNs === 0) {
-    return 'The run has no traces, so the steps come from its history, without the messages between nodes.';
-  }
-  const legend = 'A message’s arrow runs from when it was sent to when it arrived; one that ends in a cross was lost.';
-  return tracedUntilNs === null
-    ? legend
-    : `After ${formatSeconds(tracedUntilNs / 1e9)}, the steps come from the history alone. ${legend}`;
 }

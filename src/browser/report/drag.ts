@@ -22,6 +22,8 @@ export function enablePointer({ element, timeAt, click }: TimeSurface): void {
   element.addEventListener('pointerdown', (event) => {
     startX = event.pointerType === 'mouse' && event.button === 0 ? event.clientX : null;
   });
+
+  // During a drag, a band shows the range.
   element.addEventListener('pointermove', ({ clientX, pointerId, buttons }) => {
     if (startX === null || buttons === 0 || Math.abs(clientX - startX) < minDragPx) {
       return;
@@ -29,9 +31,13 @@ export function enablePointer({ element, timeAt, click }: TimeSurface): void {
     element.setPointerCapture(pointerId);
     band.style.left = `${Math.min(startX, clientX) - element.getBoundingClientRect().left}px`;
     band.style.width = `${Math.abs(clientX - startX)}px`;
-    (element instanceof HTMLCanvasElement ? element.parentElement : element)?.append(band);
+    // A canvas does not display its children.
+    const container = element instanceof HTMLCanvasElement ? element.parentElement : element;
+    container?.append(band);
   });
   element.addEventListener('lostpointercapture', () => band.remove());
+
+  // A drag also ends with a click event.
   element.addEventListener('click', (event) => {
     const ends = [startX ?? event.clientX, event.clientX];
     startX = null;

@@ -1,3 +1,5 @@
+// The script of a run's report. Its views are linked by the selected moment (selection.ts).
+
 import { charts, enableRedraw } from '../charts.ts';
 import { enableCopying } from '../clipboard.ts';
 import { enableDiagram } from './diagram.ts';

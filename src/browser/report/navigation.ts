@@ -12,33 +12,41 @@ export function enableNavigation(): void {
     (heading) => html`<a href="#${heading.closest('section')?.id ?? ''}">${heading.textContent}</a>`,
   );
   byId('sections').innerHTML = html`<a href="#verdict">Verdict</a>${links}`.text;
-  document.addEventListener('click', (event) => {
-    const link = event.target instanceof Element ? event.target.closest('a[href^="#"]') : null;
-    if (link === null || event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey) {
-      return;
-    }
-    event.preventDefault();
-    const fragment = link.getAttribute('href') ?? '';
-    if (!fragment.includes('=')) {
-      return reveal(fragment.slice(1));
-    }
-    selectLink(fragment);
-    if (fragment.includes('item=op')) {
-      reveal('operations');
-    } else if (link.closest('#panels') === null) {
-      reveal('panels');
-    }
-  });
+  document.addEventListener('click', followLink);
+
   onSelect(({ item }) => {
     for (const element of document.querySelectorAll('#faults tr[id], .anomaly')) {
       element.classList.toggle('selected', element.id === item);
     }
   });
+
   // Sections are scrolled to just below the timeline, whose height depends on the run and the
   // window.
   new ResizeObserver(() => {
     document.documentElement.style.setProperty('--timeline-height', `${byId('timeline').offsetHeight}px`);
   }).observe(byId('timeline'));
+}
+
+/** A link within the page names either a section, such as `#faults`, or a moment: `#at=3.5`. */
+function followLink(event: MouseEvent): void {
+  const link = event.target instanceof Element ? event.target.closest('a[href^="#"]') : null;
+  const opensElsewhere = event.ctrlKey || event.metaKey || event.shiftKey;
+  if (link === null || event.defaultPrevented || opensElsewhere) {
+    return;
+  }
+  event.preventDefault();
+
+  const fragment = link.getAttribute('href') ?? '';
+  if (!fragment.includes('=')) {
+    reveal(fragment.slice(1));
+    return;
+  }
+  selectLink(fragment);
+  if (fragment.includes('item=op')) {
+    reveal('operations');
+  } else if (link.closest('#panels') === null) {
+    reveal('panels');
+  }
 }
 
 /**
@@ -48,7 +56,8 @@ export function enableNavigation(): void {
 export function selectLink(fragment: string): void {
   const { at, range, item } = parseSelection(new URLSearchParams(fragment.slice(1)));
   history.pushState(null, '');
-  select({ at, item, ...(range !== null && { range }) });
+  // A link without a range keeps the current zoom.
+  select(range === null ? { at, item } : { at, item, range });
 }
 
 /** Unfolds an element and scrolls to it. The keyboard continues from there. */

@@ -29,6 +29,8 @@ export const overlay: Plugin<ChartKind> = {
       context.fillStyle = cssVariable(`fault-${colour}`);
       context.globalAlpha = Number(cssVariable('shade')) * (effective ? 1 : 0.4);
       context.fillRect(begin, top, Math.max(1, width), height);
+
+      // Label the band with the longest text that fits.
       const name = [`${id} ${nemesis}`, id].find((text) => context.measureText(text).width <= width - 6);
       context.fillStyle = cssVariable('text');
       context.globalAlpha = 1;
@@ -54,6 +56,7 @@ export const overlay: Plugin<ChartKind> = {
     for (const tick of data.ticks) {
       line(tick.time, 8);
     }
+
     const { at } = currentSelection();
     context.fillStyle = cssVariable('text');
     if (at !== null) {

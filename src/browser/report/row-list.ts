@@ -6,6 +6,7 @@ import type { PanelData, Row } from '../../report/rows/row.ts';
  * third.
  */
 const windowRows = 90;
+/** The distance from an end of the rendered rows at which the window moves. */
 const edgePx = 150;
 const maxLabels = 3;
 
@@ -19,6 +20,7 @@ export class RowList {
   readonly #columns: readonly string[];
   readonly #faults: PanelData['faults'];
   #rows: readonly Row[] = [];
+  /** The position in `#rows` of the first rendered row. */
   #first = 0;
   #cursor: number | null = null;
 
@@ -32,6 +34,7 @@ export class RowList {
     this.#body = body;
     this.#columns = [...box.querySelectorAll('th')].map(({ dataset }) => dataset['column'] ?? '');
     this.#faults = faults;
+
     const choose = (position: number): void => {
       const row = this.#rows[position];
       if (row !== undefined) {
@@ -46,6 +49,7 @@ export class RowList {
         choose(this.#first + clicked.sectionRowIndex);
       }
     });
+
     box.addEventListener('keydown', (event) => {
       const cursor = this.#cursor ?? this.#first - 1;
       const position = { ArrowDown: cursor + 1, ArrowUp: cursor - 1, Home: 0, End: this.#rows.length - 1 }[event.key];
@@ -70,11 +74,13 @@ export class RowList {
     this.#render((cursor ?? 0) - windowRows / 2, cursor ?? 0, isInView ? top : null);
   }
 
+  /** Moves the window if the reader has scrolled near one of its ends, without a visible jump. */
   #slide(): void {
     const { scrollTop, scrollHeight, clientHeight } = this.#box;
     const step = windowRows / 3;
     const isNearEnd = scrollHeight - scrollTop - clientHeight < edgePx && this.#first + windowRows < this.#rows.length;
-    if (!isNearEnd && (scrollTop >= edgePx || this.#first === 0)) {
+    const isNearStart = scrollTop < edgePx && this.#first > 0;
+    if (!isNearEnd && !isNearStart) {
       return;
     }
     const anchor = this.#first + windowRows / 2;
@@ -100,10 +106,12 @@ export class RowList {
 
   #row(row: Row, isCursor: boolean): Html {
     const { time, note, cells } = row;
+    const cell = (column: string): Html => html`<td class="is-${column}">${this.#cell(row, column)}</td>`;
+    const timePrefix = time !== null && `${formatTime(time)} · `;
     const content =
       note === undefined
-        ? this.#columns.map((column) => html`<td class="is-${column}">${this.#cell(row, column)}</td>`)
-        : html`<td colspan="${this.#columns.length}">${time !== null && `${formatTime(time)} · `}${cells['text'] ?? ''}</td>`;
+        ? this.#columns.map(cell)
+        : html`<td colspan="${this.#columns.length}">${timePrefix}${cells['text'] ?? ''}</td>`;
     const kind = note ?? (cells['anomaly']?.length ? 'cited' : 'plain');
     return html`<tr class="is-${kind}" aria-current="${String(isCursor)}">${content}</tr>`;
   }

@@ -1,3 +1,6 @@
+// Filters the rows of the Operations and Logs panels. The filters are kept in the URL's fragment,
+// as in `operations.node=n2`: a control writes its value there, and the panel is drawn from there.
+
 import { formatCount, plural } from '../../base/format.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';
 import { unpack } from '../dom.ts';
@@ -19,6 +22,8 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
   const output = find(section, 'output');
   const showAll = find(section, 'button');
   const controls = [...form.querySelectorAll<HTMLInputElement | HTMLSelectElement>('input, select')];
+
+  // The operations or log lines, without the notes about faults and gaps.
   const entries = data.rows.filter(({ note }) => note === undefined);
   removeUnusedColumns(section, data, entries);
   for (const choice of form.querySelectorAll('select')) {
@@ -30,12 +35,16 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
   const update = (): void => {
     const selection = currentSelection();
     const { range } = selection;
-    const values = controls.map((control) => [control.name, urlParameters().get(parameter(control)) ?? ''] as const);
-    for (const [index, control] of controls.entries()) {
-      control.value = values[index]?.[1] ?? '';
+    const tests: ((row: Row) => boolean)[] = [];
+    for (const control of controls) {
+      const value = urlParameters().get(parameter(control)) ?? '';
+      control.value = value;
+      if (value.trim() !== '') {
+        tests.push(testFor(control.name, value.trim()));
+      }
     }
-    const tests = values.filter(([, value]) => value.trim() !== '').map(([name, value]) => testFor(name, value.trim()));
     const rows = data.rows.filter((row) => isInRange(row, range) && tests.every((test) => test(row)));
+
     const count = rows.filter(({ note }) => note === undefined).length;
     const isRestricted = range !== null || tests.length > 0;
     const share = isRestricted ? `${formatCount(count)} of ` : '';

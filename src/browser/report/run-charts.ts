@@ -24,6 +24,8 @@ export function drawRunCharts(): void {
   for (const chart of Object.values(charts)) {
     enableSelecting(chart);
   }
+
+  // The buttons of a legend show and hide their series.
   onClick('data-series', (series, button) => {
     const isVisible = button.getAttribute('aria-pressed') !== 'true';
     button.setAttribute('aria-pressed', String(isVisible));
@@ -44,7 +46,12 @@ function enableSelecting(chart: PageChart): void {
     const [dot] = chart.getElementsAtEventForMode(event, 'nearest', { intersect: true, axis: 'xy' }, false);
     const point =
       chart === charts['latency'] && dot !== undefined ? latencyPoint(dot.datasetIndex, dot.index) : undefined;
-    select(point ? { at: point[0], item: `op${point[2]}` } : { at: roundTime(timeAt(event.clientX)), item: null });
+    if (point === undefined) {
+      select({ at: roundTime(timeAt(event.clientX)), item: null });
+    } else {
+      const [time, , index] = point;
+      select({ at: time, item: `op${index}` });
+    }
   };
   enablePointer({ element: chart.canvas, timeAt, click });
 }
@@ -73,6 +80,7 @@ function drawThroughput(): void {
       }
     },
   };
+
   drawOverTime('throughput', {
     type: 'bar',
     series,
@@ -98,6 +106,7 @@ function drawLatency(): void {
       order: name === 'ok' ? 1 : 0,
     };
   });
+
   drawOverTime('latency', {
     type: 'scatter',
     series,
@@ -128,6 +137,7 @@ function drawQuantiles(): void {
       spanGaps: false,
     };
   });
+
   drawOverTime('quantiles', {
     type: 'line',
     series,
@@ -141,6 +151,7 @@ function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>
   if (document.getElementById(id) === null) {
     return;
   }
+
   const isScatter = spec.type === 'scatter';
   drawChart(id, {
     ...spec,

@@ -33,13 +33,12 @@ export function currentSelection(): Selection {
 }
 
 export function parseSelection(parameters: URLSearchParams): Selection {
-  const [at, from, to] = ['at', 'from', 'to'].map((name) => Number.parseFloat(parameters.get(name) ?? ''));
-  const hasRange = from !== undefined && to !== undefined && from < to && Number.isFinite(to - from);
-  return {
-    at: at !== undefined && Number.isFinite(at) ? at : null,
-    range: hasRange ? [from, to] : null,
-    item: parameters.get('item'),
-  };
+  const seconds = (name: string): number => Number.parseFloat(parameters.get(name) ?? '');
+  const at = seconds('at');
+  const from = seconds('from');
+  const to = seconds('to');
+  const hasRange = from < to && Number.isFinite(to - from);
+  return { at: Number.isFinite(at) ? at : null, range: hasRange ? [from, to] : null, item: parameters.get('item') };
 }
 
 /**

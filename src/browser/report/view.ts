@@ -1,3 +1,7 @@
+// The time cursor and the zoom. The overview at the top always shows the whole run, while the
+// charts and the nodes' lanes show the selected range. Times are in seconds since the start of the
+// run.
+
 import { formatSeconds } from '../../base/format.ts';
 import { html } from '../../report/html.ts';
 import { charts } from '../charts.ts';
@@ -55,6 +59,9 @@ function zoom(factor: number): void {
   select({ range: width >= data.end ? null : fitRange(middle - width / 2, width) });
 }
 
+/**
+ * Selects the next anomaly (`direction` 1) or the previous one (-1), wrapping around at the ends.
+ */
 function stepToAnomaly(direction: number): void {
   const at = currentSelection().at ?? -1;
   const { ticks } = data;
@@ -92,6 +99,7 @@ function enableLanes(element: HTMLElement, range: () => Range): void {
     const [from, to] = range();
     return from + Math.min(1, Math.max(0, (clientX - left) / width)) * (to - from);
   };
+
   const click = ({ target, clientX }: MouseEvent): void => {
     const link = target instanceof Element ? target.getAttribute('data-link') : null;
     if (link !== null) {
@@ -121,6 +129,7 @@ function show({ at, range, item }: Selection): void {
       chart.update('none');
     }
   }
+
   // The lanes are zoomed by scaling and shifting their inner SVG elements.
   setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
   setAll('line.cursor', { x1: percent(at ?? -data.end), x2: percent(at ?? -data.end) });
@@ -129,6 +138,7 @@ function show({ at, range, item }: Selection): void {
   if (lanes !== null) {
     drawLabels(lanes, [from, to]);
   }
+
   const description = describeCursor(at, item);
   setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
   byId('shown').textContent = description;
@@ -155,6 +165,9 @@ function setAll(selector: string, attributes: Readonly<Record<string, string>>):
   }
 }
 
+/** The estimated width of a character in a bar's label. */
+const charWidthPx = 6.4;
+
 /**
  * Keeps the label of each timeline bar within the part of the bar that is visible at the current
  * zoom. Labels that do not fit are shortened or hidden. Also draws the time axis.
@@ -164,19 +177,22 @@ function drawLabels(container: HTMLElement, [from, to]: Range): void {
   if (axis === null) {
     return;
   }
+
+  // `at` and `share` are the start and the width of a label's bar, as percentages of the run.
   const runWidthPx = (axis.clientWidth * data.end) / (to - from);
   for (const label of container.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
     const { at, share, long = '', short = '' } = label.dataset;
     const begin = Math.max(Number(at) / 100, from / data.end);
     const end = Math.min((Number(at) + Number(share)) / 100, to / data.end);
     const availableWidth = (end - begin) * runWidthPx - 8;
-    const text = [long, short].find(({ length }) => length * 6.4 <= availableWidth);
+    const text = [long, short].find(({ length }) => length * charWidthPx <= availableWidth);
     label.setAttribute('x', `${begin * 100}%`);
     label.classList.toggle('hidden', text === undefined);
     if (text !== undefined) {
       label.textContent = text;
     }
   }
+
   const ticks = linearTicks(from, to, axis.clientWidth / 60);
   const x = (tick: number): number => (100 * (tick - from)) / (to - from);
   const labels = ticks.map(

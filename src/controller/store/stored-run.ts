@@ -53,7 +53,7 @@ export interface StoredRunRequest extends Definitions {
    * The time in the run after which its failure is all but inevitable, if an earlier analysis of
    * the same run has determined it.
    */
-  readonly noReturn?: PointOfNoReturn;
+  readonly noReturn?: PointOfNoReturn | undefined;
   /** The run that was shrunk to this one. The path of its report is absolute here. */
   readonly shrunkFrom?: TestRecord['shrunkFrom'];
   readonly command: string;

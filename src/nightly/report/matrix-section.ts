@@ -23,8 +23,12 @@ export function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): C
   const tables = backends
     .map(({ backend, title }) => ({ title, tests: tests.filter((test) => test.backend === backend) }))
     .filter((table) => table.tests.length > 0);
+
+  const legend =
+    !allValid(tests) &&
+    html`<p class="note">Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, and ? 3 that 3 were inconclusive. It links to reports.</p>`;
   return html`<section id="matrix" aria-labelledby="matrix-title"><h2 id="matrix-title">${matrixTitle(tests.length)}</h2>
-${!allValid(tests) && html`<p class="note">Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, and ? 3 that 3 were inconclusive. It links to reports.</p>`}
+${legend}
 ${tables.map((table) => matrix(table.title, table.tests))}
 ${notRun.length > 0 && skippedTests(notRun)}</section>`;
 }
@@ -51,9 +55,11 @@ function matrix(title: string, tests: readonly NightlyTest[]): Html {
   const rowKey = ({ system, bug, workload, nodes }: NightlyTest): string =>
     JSON.stringify([system, bug, workload, nodes]);
   const rows = [...new Set(tests.map(rowKey))].map((key) => tests.filter((test) => rowKey(test) === key));
+
+  const headings = nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`);
   return html`<details class="backend"${!allValid(tests) && html` open`}><summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${formatRunCounts(sumCounts(tests))}</summary>
 <div class="scroll" role="group" aria-label="${title}" tabindex="0"><table class="matrix">
-<thead><tr><th scope="col">test</th>${nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`)}</tr></thead>
+<thead><tr><th scope="col">test</th>${headings}</tr></thead>
 <tbody>${rows.map((rowTests) => row(rowTests, nemeses))}</tbody></table></div></details>
 `;
 }
@@ -72,7 +78,10 @@ function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[])
       cellTests.flatMap(({ reports }) => reports),
     );
   });
-  return html`<tr><th scope="row"><b>${system}</b> ${workload ?? 'any workload'} <span class="note">${nodes === null ? 'any number of nodes' : plural(nodes, 'node')}${bug !== null && `, planted bug ${bug}`}</span></th>${cells}</tr>
+
+  const size = nodes === null ? 'any number of nodes' : plural(nodes, 'node');
+  const plantedBug = bug !== null && `, planted bug ${bug}`;
+  return html`<tr><th scope="row"><b>${system}</b> ${workload ?? 'any workload'} <span class="note">${size}${plantedBug}</span></th>${cells}</tr>
 `;
 }
 

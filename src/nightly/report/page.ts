@@ -64,8 +64,9 @@ function aboutSection({ machines, versions, command }: NightlyRecord): Html {
     return [count === 1 ? 'machine' : plural(count, 'shard'), machine];
   });
   const facts = [...machineFacts, ...Object.entries(versions), ['command', command]];
+  const entries = facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`);
   return html`<section aria-labelledby="about-title"><h2 id="about-title">About this nightly run</h2>
-<dl class="environment">${facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl></section>`;
+<dl class="environment">${entries}</dl></section>`;
 }
 
 const maxTestsPerReason = 5;

@@ -14,10 +14,23 @@ import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
   const hasRecovery = nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null);
   const kinds = faultKinds(nightlyRuns);
+  const verdicts = chart(
+    'verdicts',
+    'Verdicts',
+    'the verdict of each nightly run, and how many of its runs failed or were inconclusive',
+    ['failed', 'inconclusive'],
+  );
+  const recovery =
+    hasRecovery &&
+    chart('recovery', 'Recovery', 'time from the last fault until each node served clients again', [
+      'median',
+      'longest',
+    ]);
+
   return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">The last ${formatCount(nightlyRuns.length)} nightly runs</h2>
 <noscript><p class="note">The charts need JavaScript. The table below does not.</p></noscript>
-${chart('verdicts', 'Verdicts', 'the verdict of each nightly run, and how many of its runs failed or were inconclusive', ['failed', 'inconclusive'])}
-${hasRecovery && chart('recovery', 'Recovery', 'time from the last fault until each node served clients again', ['median', 'longest'])}
+${verdicts}
+${recovery}
 ${kinds.length > 0 && successRateCharts(kinds, nightlyRuns)}
 <details class="others nightlies"><summary>Show as a table</summary>
 ${nightlyRunsTable(nightlyRuns.toReversed())}</details>
@@ -25,7 +38,8 @@ ${nightlyRunsTable(nightlyRuns.toReversed())}</details>
 }
 
 function chart(id: string, title: string, description: string, series: readonly string[]): Html {
-  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p><ul class="legend static">${series.map((name) => html`<li class="${name}">${name}</li>`)}</ul></figcaption>
+  const legend = series.map((name) => html`<li class="${name}">${name}</li>`);
+  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p><ul class="legend static">${legend}</ul></figcaption>
 <div class="canvas"><canvas id="${id}" role="img" aria-label="${title}: ${description}. The values are in the table below."></canvas></div></figure>
 `;
 }
@@ -63,15 +77,19 @@ export function nightlyRunsTable(
       ({ fingerprint, failed, runs }) => `${fingerprint} (${failed} of ${plural(runs, 'run')})`,
     );
     const page = reportUrlOf(nightly);
-    return html`<tr><td class="nowrap">${page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`}</td><td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>
-<td class="code">${nightly.commit !== null && shortCommit(nightly.commit)}</td><td>${formatRunCounts(counts)}</td><td class="num" data-label="median recovery">${recovery}</td>
+    const date = page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`;
+    const commit = nightly.commit !== null && shortCommit(nightly.commit);
+    return html`<tr><td class="nowrap">${date}</td><td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>
+<td class="code">${commit}</td><td>${formatRunCounts(counts)}</td><td class="num" data-label="median recovery">${recovery}</td>
 <td class="wide">${failures.join('; ')}</td></tr>
 `;
   });
+
   return html`<table class="stack"><thead><tr><th>date</th><th>verdict</th><th>commit</th><th>runs</th><th class="num">median recovery</th><th>failures</th></tr></thead>
 <tbody>${rows}</tbody></table>`;
 }
 
+/** The data from which the page's script (browser/nightly) draws the charts. */
 export function trendsData(nightlyRuns: readonly PastNightly[]): TrendsData {
   return {
     nightlies: nightlyRuns.map((nightly) => ({

@@ -1,8 +1,15 @@
+// Reduces the thousands of steps before an anomaly to an explanation that a person can read, and
+// names the step that caused the anomaly.
+
 import type { PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
+import { maxImportantPriority } from './diagram-data.ts';
 import { decisiveStep } from './no-return.ts';
 
 export const maxSteps = 60;
+
+/** A pre-vote this close to the start of an election belongs to that election. */
+const preVoteWindowNs = 100e6;
 
 /**
  * Chooses the steps that the explanation shows. It starts at the last leader election before the
@@ -20,13 +27,17 @@ export function chooseSteps(
   const inRange = allSteps.filter(
     (step) => step.timeNs >= startNs || step.isCited === true || activeFaults.includes(step),
   );
+
   const relevant = withoutPrevotes(inRange);
-  const candidates =
-    relevant.length <= maxSteps ? relevant : collapseRepeats(relevant.filter(({ priority }) => priority <= 3));
+  const important = relevant.filter(({ priority }) => priority <= maxImportantPriority);
+  const candidates = relevant.length <= maxSteps ? relevant : collapseRepeats(important);
+
+  // The cause is always kept.
   const cause = findCause(candidates, focus) ?? (noReturn === undefined ? null : decisiveStep(candidates, noReturn));
   const rank = (step: ExplanationStep): number => (step === cause ? 0 : step.priority);
   const chosen = new Set(candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs).slice(0, maxSteps));
   const steps = candidates.filter((step) => chosen.has(step));
+
   const messages = countMessages(inRange) - countMessages(steps);
   return { steps, cause, omitted: { messages, others: inRange.length - steps.length - messages } };
 }
@@ -40,10 +51,11 @@ export function chooseSteps(
 function findCause(steps: readonly ExplanationStep[], { anomaly, cited }: AnomalyFocus): ExplanationStep | undefined {
   const violations = steps.filter(({ isViolation }) => isViolation);
   if (anomaly.kind === 'node-crash') {
-    const own = steps.filter(({ nodes }) => nodes.includes(anomaly.nodes?.[0] ?? ''));
-    const crash = own.findLastIndex(({ kind, isViolation }) => kind === 'crash' && isViolation);
-    const previousEnd = own.findLastIndex(({ kind }, index) => kind === 'crash' && index < crash);
-    return own.slice(previousEnd + 1, crash + 1).find(({ isDataLoss }) => isDataLoss) ?? own[crash];
+    const nodeSteps = steps.filter(({ nodes }) => nodes.includes(anomaly.nodes?.[0] ?? ''));
+    const crash = nodeSteps.findLastIndex(({ kind, isViolation }) => kind === 'crash' && isViolation);
+    const previousCrash = nodeSteps.findLastIndex(({ kind }, index) => kind === 'crash' && index < crash);
+    const processSteps = nodeSteps.slice(previousCrash + 1, crash + 1);
+    return processSteps.find(({ isDataLoss }) => isDataLoss) ?? nodeSteps[crash];
   }
   return violations.find(
     ({ kind, operation }) => kind !== 'crash' && (operation === undefined || cited.has(operation)),
@@ -75,6 +87,7 @@ function findStartNs(allSteps: readonly ExplanationStep[], { fromNs, rule }: Ano
 /** Returns the starting step of each fault that was still active at `atNs`. */
 function activeFaultSteps(allSteps: readonly ExplanationStep[], atNs: number): ExplanationStep[] {
   const before = allSteps.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
+  // A fault that has been healed has two steps.
   return before.filter(({ fault }) => before.filter((step) => step.fault === fault).length === 1);
 }
 
@@ -82,7 +95,7 @@ function activeFaultSteps(allSteps: readonly ExplanationStep[], atNs: number): E
 function withoutPrevotes(allSteps: readonly ExplanationStep[]): readonly ExplanationStep[] {
   const electionStartsNs = allSteps.filter(({ election }) => election === 'started').map(({ timeNs }) => timeNs);
   const isFollowed = (preVoteNs: number): boolean =>
-    electionStartsNs.some((timeNs) => Math.abs(timeNs - preVoteNs) < 100e6);
+    electionStartsNs.some((timeNs) => Math.abs(timeNs - preVoteNs) < preVoteWindowNs);
   return allSteps.filter(({ election, timeNs }) => election !== 'pre-vote' || !isFollowed(timeNs));
 }
 
@@ -97,6 +110,8 @@ function collapseRepeats(steps: readonly ExplanationStep[]): ExplanationStep[] {
       keptSteps.push(step);
       continue;
     }
+
+    // The first two steps of a series are kept. Each further one replaces the second.
     const before = openSeries.get(groupKey);
     if (before === undefined || before.count === 1) {
       keptSteps.push(step);

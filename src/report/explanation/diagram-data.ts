@@ -1,3 +1,6 @@
+// The data of the sequence diagram, shared by the report and its script
+// (browser/report/diagram.ts).
+
 import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
 
 /**
@@ -17,7 +20,7 @@ export interface RunSteps {
    */
   readonly tracedUntilNs: number | null;
   /**
-   * Whether the traces report elections. If so, the important steps tell the story, and routine
+   * Whether the traces report elections. If so, the important steps explain the run, and routine
    * steps are hidden at first.
    */
   readonly tracesRoles: boolean;
@@ -39,10 +42,13 @@ export interface ShownExplanation extends Omit<Explanation, 'cause'> {
   readonly noReturn: { readonly sentence: string; readonly timeNs: number | null } | null;
 }
 
+/** Priorities go from 1 (essential) to 6. Steps up to this one count as important. */
+export const maxImportantPriority = 3;
+
 /**
  * Whether a step is ordinary traffic, such as a heartbeat, a pre-vote or a client's request that no
  * anomaly cites.
  */
 export function isRoutine({ priority, election, from }: ExplanationStep): boolean {
-  return priority > 3 || (election === 'pre-vote' && from !== undefined);
+  return priority > maxImportantPriority || (election === 'pre-vote' && from !== undefined);
 }

@@ -12,12 +12,14 @@ import { describeNoReturn, noReturnNs } from './no-return.ts';
 export function diagramSection({ test, results, explanations, runSteps }: ReportInput): Html {
   const shown = explanations.map(({ steps, cause, omitted }, index): ShownExplanation => {
     const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
+    // Shrinking looks only at a run's first failure.
     const point = index === 0 ? test.noReturn : undefined;
     const noReturn = point ? { sentence: describeNoReturn(point), timeNs: noReturnNs(point) } : null;
     const causeIndex = cause === null ? -1 : steps.indexOf(cause);
     return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted, noReturn };
   });
   const data: DiagramData = { ...runSteps, nodes: machinesOf(test.options), explanations: shown };
+
   const options = shown.map(({ item, kind }) => html`<option value="${item}">What led to ${item} (${kind})</option>`);
   return html`<section id="diagram" aria-labelledby="diagram-title"><h2 id="diagram-title">Diagram</h2>
 <div class="diagram-controls"><select id="diagram-view" aria-label="Steps shown">${options}<option value="">Steps around the cursor</option></select>

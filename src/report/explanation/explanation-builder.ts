@@ -15,6 +15,7 @@ import { maxValueLength, requestStep, responseStep } from './operations.ts';
  * often the cause.
  */
 const messagesBeforeCrash = 3;
+/** The diagram draws the start of these faults as a crash, and their end as a restart. */
 const stoppingFaults = ['kill', 'power', 'delete-pod'];
 
 /**
@@ -73,11 +74,21 @@ export class ExplanationBuilder {
     const reason = externalCause ?? nodeReason;
     const description = `${node} crashes${reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`}`;
     this.#emphasizeMessages(node, messagesBeforeCrash, Number.NEGATIVE_INFINITY);
+
     const isViolation = externalCause === null;
     const { anomaly, untilNs } = this.#focus;
-    const source = timeNs === untilNs && anomaly.nodes?.[0] === node ? anomaly.details?.['source'] : undefined;
-    const step = { timeNs, kind: 'crash', nodes: [node], text: description, priority: 1, isCited: true } as const;
-    this.#addStep({ ...step, isViolation, ...(typeof source === 'string' && { source }) });
+    const isExplainedCrash = timeNs === untilNs && anomaly.nodes?.[0] === node;
+    const source = isExplainedCrash ? anomaly.details?.['source'] : undefined;
+    const step: ExplanationStep = {
+      timeNs,
+      kind: 'crash',
+      nodes: [node],
+      text: description,
+      priority: 1,
+      isCited: true,
+      isViolation,
+    };
+    this.#addStep(typeof source === 'string' ? { ...step, source } : step);
     this.#crashedNs.set(node, timeNs);
   }
 
@@ -121,12 +132,15 @@ export class ExplanationBuilder {
     }
   }
 
+  /** Adds a response to a client. It is a violation if it contradicts the traces, or is stale. */
   addCompletion(pair: Pair): void {
     const { invocation, completion } = pair;
+    // The traces may show that another node responded than the one that got the request.
     const node = completion?.type === 'ok' ? this.#traces?.findResponder?.(pair) : undefined;
     const answered = completion && node !== undefined ? { invocation, completion: { ...completion, node } } : pair;
     const step = responseStep(answered, this.#focus.anomaly);
     this.#nowNs = Math.max(this.#nowNs, step.timeNs);
+
     const isOk = pair.completion?.type === 'ok';
     const conflict = isOk ? this.#traces?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
     this.#addStep({ ...step, text: step.text + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
@@ -155,12 +169,14 @@ export class ExplanationBuilder {
    * Returns the steps in chronological order. `isComplete` is false if the traces were not read to
    * their end, so that a missing message may yet arrive.
    */
-  finish(isComplete = true): readonly ExplanationStep[] {
-    const known = this.#steps.length;
+  finish({ isComplete = true } = {}): readonly ExplanationStep[] {
+    const firstOutstanding = this.#steps.length;
     this.#traces?.finish(this.#nowNs);
     const caveat = isComplete ? '' : `, unless it arrived after ${formatTime(this.#nowNs)}`;
     return this.#steps
-      .map((step, index) => (index >= known && step.kind === 'lost' ? { ...step, text: step.text + caveat } : step))
+      .map((step, index) =>
+        index >= firstOutstanding && step.kind === 'lost' ? { ...step, text: step.text + caveat } : step,
+      )
       .sort((a, b) => a.timeNs - b.timeNs);
   }
 
@@ -173,12 +189,18 @@ export class ExplanationBuilder {
     if (kind !== 'stale-read' || !indicesOf(pair).some((index) => index === details?.['unplaced'])) {
       return '';
     }
-    const faults = [...this.#activeFaults].filter(([, { hit }]) => hit?.includes(node));
-    const names = faults.map(([index, { nemesis }]) => `${faultId(index)} (${nemesis})`).join(' and ');
+
+    const clauses = [', although that value had been replaced'];
     const role = this.#roles.get(node) ?? 'silent';
-    const notLeader = role === 'leader' ? '' : ', not leader';
-    const state = role === 'silent' ? '' : `; ${node} last reported that it is ${role}${notLeader}`;
-    return `, although that value had been replaced${state}${names === '' ? '' : `; ${node} is affected by fault ${names}`}`;
+    if (role !== 'silent') {
+      clauses.push(`${node} last reported that it is ${role}${role === 'leader' ? '' : ', not leader'}`);
+    }
+    const faults = [...this.#activeFaults].filter(([, { hit }]) => hit?.includes(node));
+    if (faults.length > 0) {
+      const names = faults.map(([index, { nemesis }]) => `${faultId(index)} (${nemesis})`);
+      clauses.push(`${node} is affected by fault ${names.join(' and ')}`);
+    }
+    return clauses.join('; ');
   }
 
   /** Of the steps that are reported after the anomaly, keeps those that began before it. */

@@ -1,6 +1,9 @@
-import { isRecord } from '../../base/value-checks.ts';
+// A focus says what a diagram is about: which operations it follows, and over which time. The
+// explainers of traces use it to tell the steps that matter from routine ones.
+
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding } from '../../checker/verdict.ts';
+import { eventsOf } from '../../history/events.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
 import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
 
@@ -26,13 +29,16 @@ export function chooseFocus(
   const cited = new Set(anomaly.operations);
   const pairs = allPairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index)));
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
-  const rule = parseRuleViolation(anomaly, pairs);
+  const rule = findRuleViolation(anomaly, pairs);
+
+  // A violation that was found after the run is recorded at its end, but knows its own time.
   const times =
     rule?.timeNs === undefined ? anomaly.operations.flatMap((index) => operations[index]?.time ?? []) : [rule.timeNs];
   const starts = clientPairs.flatMap(({ invocation }) => invocation.time ?? []);
   const ends = clientPairs.flatMap(({ completion }) => completion?.time ?? []);
   const lastNs = operations.at(-1)?.time ?? 0;
   const timestamps = [...times, ...starts, ...ends];
+
   return {
     anomaly,
     fromNs: timestamps.length === 0 ? lastNs : Math.min(...timestamps),
@@ -57,6 +63,8 @@ export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly P
     (pair) => pair.invocation.process !== 'nemesis' && indicesOf(pair).some((index) => sampled.has(index)),
   );
   const cited = new Set(operations.map(({ invocation }) => invocation.index));
+
+  // The whole run has no single anomaly, so it gets one that matches nothing.
   const anomaly = { kind: '', sentence: '', operations: [] };
   return { anomaly, fromNs: 0, untilNs: Number.POSITIVE_INFINITY, rule: null, operations, cited };
 }
@@ -74,6 +82,7 @@ function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: r
   const valuesRead = new Set(
     cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),
   );
+
   const untilNs = Math.max(...cited.map(({ invocation, completion }) => (completion ?? invocation).time ?? 0));
   const related = allPairs.filter(
     (pair) =>
@@ -95,21 +104,15 @@ function keysWritten(operation: Operation): readonly unknown[] {
   if (key !== undefined || !Array.isArray(value)) {
     return [key];
   }
+  // A transaction is a list of `[function, key, value]`, in which `r` is a read.
   return value.flatMap((part: unknown) => (Array.isArray(part) && part[0] !== 'r' ? [part[1]] : []));
 }
 
-function parseRuleViolation({ kind }: Anomaly, pairs: readonly Pair[]): RuleViolation | null {
-  const value = pairs[0]?.completion?.value;
-  if (!isProtocolRule(kind) || !isRecord(value) || typeof value['sentence'] !== 'string') {
-    return null;
-  }
-  const { entry, term, nodes, timeNs } = value;
-  return {
-    rule: kind,
-    sentence: value['sentence'],
-    nodes: Array.isArray(nodes) ? nodes.filter((node) => typeof node === 'string') : [],
-    ...(typeof entry === 'number' ? { entry } : {}),
-    ...(typeof term === 'number' ? { term } : {}),
-    ...(typeof timeNs === 'number' ? { timeNs } : {}),
-  };
+/** The violation of a protocol invariant that an anomaly reports, or null for other anomalies. */
+function findRuleViolation({ kind }: Anomaly, pairs: readonly Pair[]): RuleViolation | null {
+  const [event] = eventsOf(
+    pairs.flatMap(({ completion }) => completion ?? []),
+    'broken-rule',
+  );
+  return isProtocolRule(kind) && event !== undefined ? { ...event.value, rule: kind } : null;
 }

@@ -1,6 +1,10 @@
+// Presents the point of no return that search/shrink/no-return.ts has measured. A continuation is a
+// rerun that has other randomness from some moment on.
+
 import type { Continuations, PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { formatTime } from '../format.ts';
+import { maxImportantPriority } from './diagram-data.ts';
 
 /**
  * The failure rate is measured by rerunning the simulation with different randomness from a given
@@ -37,7 +41,7 @@ function formatFailedCount({ failed, count }: Continuations): string {
 /**
  * Returns the explanation step that made the failure inevitable. This is the most important step in
  * the millisecond before the point of no return. Returns null if that millisecond contains only
- * minor steps (priority above 3), or if the failure became likely gradually rather than at one
+ * routine steps, or if the failure became likely gradually rather than at one
  * moment.
  */
 export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointOfNoReturn): ExplanationStep | null {
@@ -47,7 +51,7 @@ export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointO
   }
   const candidates = steps.filter(({ timeNs }) => timeNs >= before.fromMs * 1e6 && timeNs < after.fromMs * 1e6);
   const [mostImportant = null] = candidates.toSorted((a, b) => a.priority - b.priority);
-  return mostImportant !== null && mostImportant.priority <= 3 ? mostImportant : null;
+  return mostImportant !== null && mostImportant.priority <= maxImportantPriority ? mostImportant : null;
 }
 
 /**

@@ -1,3 +1,5 @@
+// Turns a client's operation into steps of the diagram: one for its request, one for its response.
+
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
@@ -30,7 +32,8 @@ export function requestStep({ invocation, completion }: Pair): ExplanationStep |
 export function responseStep(pair: Pair, anomaly: Anomaly): ExplanationStep {
   const { invocation, completion } = pair;
   const step = operationStep((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
-  return { ...step, ...(completion?.type === 'ok' && { client: 'response' }), text: describeResponse(pair, anomaly) };
+  const text = describeResponse(pair, anomaly);
+  return completion?.type === 'ok' ? { ...step, client: 'response', text } : { ...step, text };
 }
 
 function operationStep(operation: number, timeNs: number, node: string | undefined): Omit<ExplanationStep, 'text'> {
@@ -60,6 +63,7 @@ function describeResponse(pair: Pair, anomaly: Anomaly): string {
   const { process, key, node: asked } = invocation;
   const responder = responderOf(pair) ?? 'the node';
   const node = asked === undefined || asked === responder ? responder : `${responder}, in place of ${asked},`;
+
   const error = completion?.error?.code ?? 'no response';
   if (completion === null || completion.type === 'info') {
     return `The outcome for client ${process} is unknown: ${error}`;
@@ -67,12 +71,14 @@ function describeResponse(pair: Pair, anomaly: Anomaly): string {
   if (completion.type === 'fail') {
     return `The request of client ${process} fails: ${error}`;
   }
+
   const result = formatResult({ invocation, completion });
   if (!isRead(invocation)) {
     return `${node} responds to client ${process}: ${result}`;
   }
   const subject = key === undefined ? '' : `, who reads ${key}`;
-  return `${node} responds to client ${process}${subject}: ${[result, ...resultHighlights(completion.value, anomaly)].join('; ')}`;
+  const details = [result, ...resultHighlights(completion.value, anomaly)].join('; ');
+  return `${node} responds to client ${process}${subject}: ${details}`;
 }
 
 function formatResult({ invocation, completion }: Pair): string {
@@ -84,6 +90,8 @@ function formatResult({ invocation, completion }: Pair): string {
   if (isRecord(value) && typeof value['position'] === 'number') {
     return `ok, at position ${value['position']}`;
   }
+
+  // A result that only repeats the request says nothing.
   const hasResult = value !== undefined && JSON.stringify(value) !== JSON.stringify(invocation.value);
   if (!hasResult) {
     return 'ok';

@@ -1,10 +1,19 @@
+// Collects the steps of a run's sequence diagram. A step is one row, such as a message, an
+// election, a fault or a client's request. There are two kinds of view:
+//
+// - An explanation has the steps that led to one anomaly (focus.ts, choose-steps.ts).
+// - The view of the whole run has as many steps as fit in the page (run-steps.ts).
+//
+// Traces can be very large, so they are read once, and each line is fed to the builders of all
+// views.
+
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { MergedTraces } from '../../controller/store/merged-traces.ts';
 import { traceFilesIn } from '../../controller/store/trace-files.ts';
 import { eventsOf } from '../../history/events.ts';
 import { type Pair, pairOperations } from '../../history/operation.ts';
-import type { AnomalyFocus } from '../../system/explanation.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
 import { chooseSteps } from './choose-steps.ts';
@@ -28,57 +37,76 @@ const maxExtraLines = 250_000;
 export async function readDiagram(
   folder: string,
   run: RunData,
-  usesTraces = true,
+  { usesTraces = true } = {},
 ): Promise<Pick<ReportInput, 'explanations' | 'runSteps'>> {
   const { test, results, operations } = run;
   const observer = usesTraces ? traceObserverOf(test.options, run.observer) : undefined;
   const merged = observer && new MergedTraces(traceFilesIn(folder), test, observer);
   const traces = merged?.nodes.length ? merged : undefined;
+
   const pairs = pairOperations(operations);
   // Nodes that trace their roles tell more than the status requests do.
   const tracesRoles = traces !== undefined && observer?.summarize !== undefined;
-  const events = runEvents(run, pairs, tracesRoles);
+  const events = runEvents(run, pairs).concat(tracesRoles ? [] : roleEvents(run));
   const isExact = test.options.backend === 'sim';
-  const replay = (focus: AnomalyFocus): Replay => {
+  const createFeed = (focus: AnomalyFocus): ViewFeed => {
     const builder = new ExplanationBuilder(
       focus,
       (add) => traces && observer?.explain(focus, machinesOf(test.options), isExact, add, test.options.system.options),
     );
-    return new Replay(focus, builder, events, isExact ? 0 : maxClockSkewNs);
+    return new ViewFeed(focus, builder, events, isExact ? 0 : maxClockSkewNs);
   };
 
   const findings = results.findings.slice(0, maxExplanations);
   const examples = findings.flatMap(({ anomalies: [index = -1] }) => results.anomalies[index] ?? []);
-  const explained = examples.map((anomaly) => replay(chooseFocus(anomaly, operations, pairs)));
-  const wholeRun = replay(wholeRunFocus(results.findings, pairs));
+  const explained = examples.map((anomaly) => createFeed(chooseFocus(anomaly, operations, pairs)));
+  const wholeRun = createFeed(wholeRunFocus(results.findings, pairs));
   const sampler = new StepSampler(run, wholeRun.focus);
-  const replays = [...explained, wholeRun];
-  const lastAnomalyNs = Math.max(-1, ...explained.map(({ focus }) => focus.untilNs));
-  let line = await traces?.next();
-  for (let count = 1, extra = 0; line && extra < maxExtraLines; count++) {
-    if (line.event !== null) {
-      for (const each of replays) {
-        each.addTraceEvent(line.timeNs, line.event);
-      }
-    }
-    if (line.timeNs > lastAnomalyNs) {
-      extra++;
-    }
-    if (count % 10_000 === 0) {
-      sampler.add(wholeRun.builder.takeSteps());
-    }
-    line = await traces?.next();
-  }
-  sampler.add(wholeRun.finish(!line));
+  const tracedUntilNs = traces === undefined ? 0 : await feedTraces(traces, explained, wholeRun, sampler);
+  const isComplete = traces === undefined || tracedUntilNs === null;
+
+  sampler.add(wholeRun.finish({ isComplete }));
   sampler.addOperations(pairs);
-  const explanations = explained.map((each, index) =>
-    chooseSteps(each.finish(!line), each.focus, (index === 0 && test.noReturn) || undefined),
+  // Only the first failure has a point of no return.
+  const explanations = explained.map((feed, index) =>
+    chooseSteps(feed.finish({ isComplete }), feed.focus, index === 0 ? test.noReturn : undefined),
   );
   const sample = sampler.finish(Buffer.byteLength(JSON.stringify(explanations)));
   return {
     explanations,
-    runSteps: { ...sample, tracesRoles, tracedUntilNs: traces === undefined ? 0 : (line?.timeNs ?? null) },
+    runSteps: { ...sample, tracesRoles, tracedUntilNs },
   };
+}
+
+/** Feeds the traces to all views. Returns the time at which it stopped, or null at their end. */
+async function feedTraces(
+  traces: MergedTraces,
+  explained: readonly ViewFeed[],
+  wholeRun: ViewFeed,
+  sampler: StepSampler,
+): Promise<number | null> {
+  const feeds = [...explained, wholeRun];
+  const lastAnomalyNs = Math.max(-1, ...explained.map(({ focus }) => focus.untilNs));
+  let extraLines = 0;
+  for (let count = 1; ; count++) {
+    const line = await traces.next();
+    if (!line || extraLines >= maxExtraLines) {
+      return line?.timeNs ?? null;
+    }
+
+    if (line.event !== null) {
+      for (const feed of feeds) {
+        feed.addTraceEvent(line.timeNs, line.event);
+      }
+    }
+    if (line.timeNs > lastAnomalyNs) {
+      extraLines++;
+    }
+    // The sampler keeps a bounded number of steps, but the builder would keep them all.
+    if (count % 10_000 === 0) {
+      sampler.add(wholeRun.builder.takeSteps());
+    }
+  }
 }
 
 interface HistoryEvent {
@@ -87,7 +115,7 @@ interface HistoryEvent {
 }
 
 /** Passes the history's events to a builder, merged with the trace events. */
-class Replay {
+class ViewFeed {
   readonly focus: AnomalyFocus;
   readonly builder: ExplanationBuilder;
   /** The events that are still to come, latest first. */
@@ -116,11 +144,11 @@ class Replay {
     this.builder.addTraceEvent(timeNs, event);
   }
 
-  finish(isComplete: boolean): ReturnType<ExplanationBuilder['finish']> {
+  finish(traces: { readonly isComplete: boolean }): readonly ExplanationStep[] {
     while (this.#pending.length > 0) {
       this.#pending.pop()?.apply(this.builder);
     }
-    return this.builder.finish(isComplete);
+    return this.builder.finish(traces);
   }
 }
 
@@ -133,8 +161,8 @@ function operationEvents(pair: Pair): HistoryEvent[] {
   return [request, { timeNs: completion.time ?? 0, apply: (builder) => builder.addCompletion(pair) }];
 }
 
-/** Returns the events that belong in every diagram: faults, crashes, restarts and role changes. */
-function runEvents({ results, operations }: RunData, pairs: readonly Pair[], tracesRoles: boolean): HistoryEvent[] {
+/** Returns the events that belong in every diagram: faults, crashes and restarts. */
+function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const add = (timeNs: number, apply: HistoryEvent['apply']) => events.push({ timeNs, apply });
   for (const [index, fault] of results.faults.entries()) {
@@ -144,6 +172,8 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[], tra
       add(stopTime, (builder) => builder.addFaultEnd(fault, index, stopTime));
     }
   }
+
+  // A restart is not recorded, but the node's next successful response proves it.
   for (const { time = 0, value } of eventsOf(operations, 'node-crash')) {
     add(time, (builder) => builder.addCrash(value, time));
     const servedNs = pairs.find(
@@ -154,8 +184,12 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[], tra
       add(servedNs, (builder) => builder.addSignOfLife(value.node, servedNs));
     }
   }
-  for (const { time = 0, value } of tracesRoles ? [] : eventsOf(operations, 'node-role')) {
-    add(time, (builder) => builder.addRole(value, time));
-  }
   return events;
+}
+
+function roleEvents({ operations }: RunData): HistoryEvent[] {
+  return eventsOf(operations, 'node-role').map(({ time = 0, value }) => ({
+    timeNs: time,
+    apply: (builder) => builder.addRole(value, time),
+  }));
 }

@@ -33,13 +33,15 @@ export class StepSampler {
     ].filter((timeNs) => timeNs !== undefined);
     this.#momentsNs = momentsNs.length === 0 ? [0] : momentsNs.sort((a, b) => a - b);
     this.#distanceNs = distanceFrom(this.#momentsNs);
+
     const seconds = (operations.at(-1)?.time ?? 0) / 1e9;
     this.#maxBytes = Math.min(budgetBytes.max, Math.max(budgetBytes.min, seconds * budgetBytes.perSecond));
   }
 
   add(steps: readonly ExplanationStep[]): void {
     for (const step of steps) {
-      (isRoutine(step) ? this.#routine : this.#important).add(step, this.#distanceNs(step.timeNs));
+      const level = isRoutine(step) ? this.#routine : this.#important;
+      level.add(step, this.#distanceNs(step.timeNs));
     }
   }
 
@@ -68,14 +70,15 @@ export class StepSampler {
   finish(usedBytes: number): Pick<RunSteps, 'packed' | 'momentsNs' | 'radiusNs'> {
     const maxBytes = Math.max(budgetBytes.min / 10, this.#maxBytes - usedBytes);
     const levels = [this.#important, this.#routine];
-    for (let limit = maxStepsPerLevel; ; ) {
-      const packed = packSteps(levels.flatMap((level) => level.keep(limit)).sort((a, b) => a.timeNs - b.timeNs));
+    let limit = maxStepsPerLevel;
+    for (;;) {
+      const steps = levels.flatMap((level) => level.keep(limit));
+      const packed = packSteps(steps.sort((a, b) => a.timeNs - b.timeNs));
       if (packed.length <= maxBytes) {
-        const [important = null, routine = null] = levels.map(({ radiusNs }) =>
-          Number.isFinite(radiusNs) ? radiusNs : null,
-        );
-        return { packed, momentsNs: this.#momentsNs, radiusNs: { important, routine } };
+        const radiusNs = { important: this.#important.finiteRadiusNs, routine: this.#routine.finiteRadiusNs };
+        return { packed, momentsNs: this.#momentsNs, radiusNs };
       }
+      // The compressed size cannot be predicted, so aim a little low, and try again.
       limit = Math.floor((0.85 * limit * maxBytes) / packed.length);
     }
   }
@@ -98,8 +101,15 @@ class NearestSteps {
     }
   }
 
+  /** The radius, or null if no step has been dropped. */
+  get finiteRadiusNs(): number | null {
+    return Number.isFinite(this.radiusNs) ? this.radiusNs : null;
+  }
+
+  /** Shrinks the radius until at most `limit` steps remain, and returns those. */
   keep(limit: number): ExplanationStep[] {
-    this.radiusNs = Float64Array.from(this.#entries, ({ distanceNs }) => distanceNs).sort()[limit] ?? this.radiusNs;
+    const distancesNs = Float64Array.from(this.#entries, ({ distanceNs }) => distanceNs).sort();
+    this.radiusNs = distancesNs[limit] ?? this.radiusNs;
     this.#entries = this.#entries.filter(({ distanceNs }) => distanceNs < this.radiusNs);
     return this.#entries.map(({ step }) => step);
   }

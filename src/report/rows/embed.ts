@@ -1,3 +1,7 @@
+// Fits a long list, of operations or log lines, into a page of bounded size. The rows are ranked by
+// their distance from something of interest, and the best that fit are kept. That leaves a window
+// around each anomaly and fault. A note marks every gap, so that it is not mistaken for silence.
+
 import { gzipSync } from 'node:zlib';
 import { plural, truncateText } from '../../base/format.ts';
 import type { FaultRecord } from '../../checker/verdict.ts';
@@ -28,6 +32,12 @@ const minBytesPerRow = 30;
 const maxCompression = 10;
 
 /**
+ * A row's rank is its distance from a cited row, and lower is better. Its distance from a notable
+ * row is weighted like this, which makes those windows open later, and grow more slowly.
+ */
+const notableRank = { base: 20, perRow: 4 };
+
+/**
  * Returns a panel's data as gzipped JSON in base64. If not all rows fit, those furthest from an
  * anomaly or a fault are left out.
  */
@@ -38,6 +48,9 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
   });
   const notes = faultRows(source.faults);
   const order = byImportance(source, notes);
+
+  // The compressed size cannot be predicted, so drop rows in proportion to the excess until it
+  // fits.
   const minCount = new Set(source.cited).size;
   let count = Math.min(times.length, Math.max(minCount, Math.floor(maxBytes / minBytesPerRow)));
   for (;;) {
@@ -74,12 +87,16 @@ export function distanceFrom(targets: readonly number[]): (value: number) => num
   const sorted = targets.toSorted((a, b) => a - b);
   return (value) => {
     const next = positionAt(sorted, value);
-    const [before = Number.POSITIVE_INFINITY, after = before] = [sorted[Math.max(0, next - 1)], sorted[next]];
+    const before = sorted[Math.max(0, next - 1)] ?? Number.POSITIVE_INFINITY;
+    const after = sorted[next] ?? before;
     return Math.min(Math.abs(value - before), Math.abs(value - after));
   };
 }
 
-function faultRows(faults: readonly FaultRecord[]): (Row & { readonly time: number })[] {
+/** The note for the start or the end of a fault. */
+type FaultRow = Row & { readonly time: number };
+
+function faultRows(faults: readonly FaultRecord[]): FaultRow[] {
   const rows = faults.flatMap(({ nemesis, description, startTime, endTime }, index) => {
     const id = faultId(index);
     const row = (ns: number, event: string) => {
@@ -92,36 +109,42 @@ function faultRows(faults: readonly FaultRecord[]): (Row & { readonly time: numb
 }
 
 /** Sorts all positions by their distance, in rows, from the nearest cited or notable one. */
-function byImportance({ times, cited, notable }: RowSource, notes: readonly { readonly time: number }[]): number[] {
+function byImportance({ times, cited, notable }: RowSource, notes: readonly FaultRow[]): number[] {
   const others = [0, times.length - 1, ...notable, ...notes.map(({ time }) => positionAt(times, time))];
   const fromCited = distanceFrom(cited);
   const fromOthers = distanceFrom(others);
-  const ranks = Float64Array.from(times.keys(), (at) => Math.min(fromCited(at), 20 + 4 * fromOthers(at)));
-  return [...times.keys()].sort((a, b) => (ranks[a] ?? 0) - (ranks[b] ?? 0));
+  const ranks = Float64Array.from(times.keys(), (at) =>
+    Math.min(fromCited(at), notableRank.base + notableRank.perRow * fromOthers(at)),
+  );
+  return [...times.keys()].sort((a, b) => ranks[a]! - ranks[b]!);
 }
 
 /**
  * Returns the kept rows, with the faults in between, and one row for each stretch that is left out.
  */
-function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>, notes: readonly Row[]): Row[] {
+function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>, notes: readonly FaultRow[]): Row[] {
   const rows: Row[] = [];
-  let noted = 0;
+  let nextNote = 0;
   for (let position = 0; position < times.length; position++) {
     const time = times[position] ?? null;
-    for (let note = notes[noted]; note && (note.time ?? 0) <= (time ?? Number.MAX_VALUE); note = notes[++noted]) {
-      rows.push(note);
+    while (nextNote < notes.length && notes[nextNote]!.time <= (time ?? Number.MAX_VALUE)) {
+      rows.push(notes[nextNote]!);
+      nextNote++;
     }
     if (kept.has(position)) {
       rows.push(rowAt(position));
       continue;
     }
+
+    // Skip to the end of the gap.
     const first = position;
     while (position + 1 < times.length && !kept.has(position + 1)) {
       position++;
     }
-    const end = times[position] ?? null;
-    const text = `Not in this page: ${plural(position - first + 1, noun)}${end === null ? '' : `, up to ${end.toFixed(3)} s`}`;
-    rows.push({ items: [`${noun}-gap${first}`], time, ...(end !== null && { end }), cells: { text }, note: 'gap' });
+    const end = times[position] ?? undefined;
+    const until = end === undefined ? '' : `, up to ${end.toFixed(3)} s`;
+    const text = `Not in this page: ${plural(position - first + 1, noun)}${until}`;
+    rows.push({ items: [`${noun}-gap${first}`], time, end, cells: { text }, note: 'gap' });
   }
-  return [...rows, ...notes.slice(noted)];
+  return [...rows, ...notes.slice(nextNote)];
 }

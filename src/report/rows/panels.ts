@@ -1,8 +1,11 @@
+// The Operations and Logs panels. This file renders their frames and embeds their rows as data
+// (embed.ts). The page's script filters and draws the rows (browser/report/rows.ts).
+
 import { stripVTControlCharacters } from 'node:util';
-import { present } from '../../base/assert.ts';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { markKind } from '../../checker/findings.ts';
+import type { Results } from '../../checker/verdict.ts';
 import { indicesOf, nodeOf, type Operation, sessionOf } from '../../history/operation.ts';
 import { previewValue } from '../format.ts';
 import { type Content, type Html, html, scriptJson } from '../html.ts';
@@ -31,34 +34,41 @@ function budgets({ operations }: AnalyzedHistory): { readonly operations: number
  * page leaves out.
  */
 export function operationsPanel(history: AnalyzedHistory, file: string): Html {
-  const { anomalies, findings, faults } = history.results;
+  const { faults } = history.results;
   const pairs = clientOperations(history.operations);
+  const labels = operationLabels(history.results);
+  const positionsOf = (indices: { has(index: number): boolean }): number[] =>
+    pairs.flatMap((pair, position) => (indicesOf(pair).some((index) => indices.has(index)) ? position : []));
+  const source: RowSource = {
+    noun: 'operation',
+    times: pairs.map(({ invocation }) => seconds(invocation.time)),
+    rowAt: (position) => operationRow(pairs[position]!, labels),
+    cited: positionsOf(new Set(citedIndices(history.results))),
+    notable: positionsOf(labels),
+    faults,
+    maxBytes: budgets(history).operations,
+  };
+
+  const columns = ['number', 'time', 'duration', 'client', 'node', 'f', 'key', 'text', 'outcome', 'anomaly', 'faults'];
+  const filters = ['node', 'client', 'key', 'f', 'outcome', 'anomaly'];
+  const headings = { text: 'request and result', number: 'operation' };
+  return panel({ id: 'operations', title: 'Operations', columns, headings, filters, file, notes: [] }, source);
+}
+
+/** The contents of the `anomaly` column, by history index: kinds of findings, and ids like `A1`. */
+function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, readonly string[]> {
   const labels = new Map<number, string[]>();
   for (const finding of findings) {
     for (const index of finding.operations) {
       addToList(labels, index, markKind(finding));
     }
   }
-  for (const [at, { operations }] of anomalies.entries()) {
+  for (const [anomalyIndex, { operations }] of anomalies.entries()) {
     for (const index of operations) {
-      addToList(labels, index, anomalyId(at));
+      addToList(labels, index, anomalyId(anomalyIndex));
     }
   }
-  const positionsOf = (indices: { has(index: number): boolean }): number[] =>
-    pairs.flatMap((pair, position) => (indicesOf(pair).some((index) => indices.has(index)) ? position : []));
-  const source: RowSource = {
-    noun: 'operation',
-    times: pairs.map(({ invocation }) => seconds(invocation.time)),
-    rowAt: (position) => operationRow(present(pairs[position], 'a row'), labels),
-    cited: positionsOf(new Set(citedIndices(history.results))),
-    notable: positionsOf(labels),
-    faults,
-    maxBytes: budgets(history).operations,
-  };
-  const columns = ['number', 'time', 'duration', 'client', 'node', 'f', 'key', 'text', 'outcome', 'anomaly', 'faults'];
-  const filters = ['node', 'client', 'key', 'f', 'outcome', 'anomaly'];
-  const headings = { text: 'request and result', number: 'operation' };
-  return panel({ id: 'operations', title: 'Operations', columns, headings, filters, file, notes: [] }, source);
+  return labels;
 }
 
 function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>): Row {
@@ -69,7 +79,7 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
   return {
     items: indices.map((index) => `op${index}`),
     time: seconds(invocation.time),
-    ...(completion?.time !== undefined && { end: completion.time / 1e9 }),
+    end: seconds(completion?.time) ?? undefined,
     cells: {
       number: indices.map((index) => `#${index}`).join(', '),
       duration: latencyNs === null ? '' : formatDuration(latencyNs),
@@ -95,43 +105,50 @@ function keysOf({ f, key, value }: Operation): string[] {
 /** Renders the searchable list of what the nodes printed. */
 export function logsPanel(input: ReportInput): Html {
   const { lines, problems } = input.output;
-  const { anomalies, findings, faults } = input.results;
+  const { findings, faults } = input.results;
   const times = lines.map(({ time }) => time);
   const positionsOf = (indices: readonly number[]): number[] =>
     indices.map((index) => positionAt(times, seconds(input.operations[index]?.time) ?? 0));
-  const labels = new Map<number, string[]>();
-  for (const at of listedAnomalies(input.results).flat()) {
-    const { nodes, details } = anomalies[at] ?? {};
-    if (typeof details?.['line'] !== 'number') {
-      continue;
-    }
-    const position = lines.findIndex(
-      ({ node, stream, line }) =>
-        line === details['line'] && node === nodes?.[0] && `${stream}.log` === details['source'],
-    );
-    if (position >= 0) {
-      addToList(labels, position, anomalyId(at));
-    }
-  }
+  const labels = logLabels(input.results, lines);
   const source: RowSource = {
     noun: 'line',
     times,
-    rowAt: (position) => logRow(present(lines[position], 'a row'), labels.get(position) ?? []),
+    rowAt: (position) => logRow(lines[position]!, labels.get(position) ?? []),
     cited: [...labels.keys(), ...positionsOf(citedIndices(input.results))],
     notable: positionsOf(findings.flatMap(({ operations }) => operations)),
     faults,
     maxBytes: budgets(input).logs,
   };
+
   const untimed = times.filter((time) => time === null).length;
   const notes = [...problems];
   if (untimed > 0) {
     notes.push(`No time was recorded for ${plural(untimed, 'line')}, listed last and in every range.`);
   }
+
   // The simulator writes both streams to one file, so its lines must not be labelled `stdout`.
   const filters = input.test.options.backend === 'sim' ? ['node'] : ['node', 'stream'];
   const columns = ['time', ...filters, 'text', 'source', 'anomaly', 'faults'];
   const file = 'nodes/*/stdout.log and stderr.log in the run’s folder';
   return panel({ id: 'logs', title: 'Logs', columns, headings: {}, filters, file, notes }, source);
+}
+
+/** The ids of the anomalies that cite a line of a log, by that line's position. */
+function logLabels(results: Results, lines: readonly LogLine[]): ReadonlyMap<number, readonly string[]> {
+  const labels = new Map<number, string[]>();
+  for (const anomalyIndex of listedAnomalies(results).flat()) {
+    const { nodes, details } = results.anomalies[anomalyIndex] ?? {};
+    if (typeof details?.['line'] !== 'number') {
+      continue;
+    }
+    const isCited = ({ node, stream, line }: LogLine): boolean =>
+      line === details['line'] && node === nodes?.[0] && `${stream}.log` === details['source'];
+    const position = lines.findIndex(isCited);
+    if (position >= 0) {
+      addToList(labels, position, anomalyId(anomalyIndex));
+    }
+  }
+  return labels;
 }
 
 function logRow({ node, stream, line, time, source, text }: LogLine, anomaly: readonly string[]): Row {
@@ -172,11 +189,13 @@ function list({ id, title, columns, headings, filters, file }: PanelLayout, sour
     count < total &&
     html`<p class="note omitted">This page has ${formatCount(count)} of ${plural(total, source.noun)}: those nearest to anomalies, faults, and the start and end of the run.
 The other ${formatCount(total - count)} are not searched here. The list marks each gap; all are in ${file}.</p>`;
+  const headerCells = columns.map((column) => html`<th data-column="${column}">${headings[column] ?? column}</th>`);
+
   return html`<noscript><p class="note">This list needs JavaScript. Its data is in ${file}.</p></noscript>
 <form aria-label="Filter ${id}"><input type="search" name="search" aria-label="Search ${id}" placeholder="Search">${filters.map(filter)}</form>
 <p class="note count"><output></output> <button type="button" hidden>Show all</button></p>
 <div class="list" role="group" aria-label="${title}; the arrow keys move the time cursor" tabindex="0"><table>
-<thead><tr>${columns.map((column) => html`<th data-column="${column}">${headings[column] ?? column}</th>`)}</tr></thead><tbody></tbody></table></div>
+<thead><tr>${headerCells}</tr></thead><tbody></tbody></table></div>
 ${omitted}<script type="application/json" id="${id}-data">${scriptJson(packed)}</script>`;
 }
 

@@ -1,3 +1,7 @@
+// Reads the nodes' logs for the Logs panel. Beside `stdout.log` there may be
+// `stdout.origins.jsonl`, whose line N says when line N of the log was printed, and by which line
+// of code.
+
 import { asChaosError } from '../../base/errors.ts';
 import { formatCount } from '../../base/format.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
@@ -21,24 +25,29 @@ export function readOutput(folder: string, nodes: readonly string[]): NodeOutput
     for (const stream of ['stdout', 'stderr']) {
       const path = `${runFiles.nodes}/${node}/${stream}`;
       const origins = linesOf(folder, `${path}.origins.jsonl`);
+
       let line = 0;
       let chars = 0;
       try {
         for (const text of linesOf(folder, `${path}.log`)) {
-          if (line * nodes.length >= maxLines || chars * nodes.length >= maxChars) {
+          const isShareUsed = line >= maxLines / nodes.length || chars >= maxChars / nodes.length;
+          if (isShareUsed) {
             problems.push(`${path}.log is too large, and was only read up to line ${formatCount(line)}.`);
             break;
           }
           chars += text.length;
-          lines.push({ node, stream, line: ++line, ...parseOrigin(origins.next().value), text });
+          line++;
+          lines.push({ node, stream, line, ...parseOrigin(origins.next().value), text });
         }
       } catch (error) {
-        problems.push(`${asChaosError(error, `Cannot read ${path}.log`).message.replaceAll(`${folder}/`, '')}.`);
+        const { message } = asChaosError(error, `Cannot read ${path}.log`);
+        problems.push(`${message.replaceAll(`${folder}/`, '')}.`);
       } finally {
         origins.return();
       }
     }
   }
+
   lines.sort((a, b) => (a.time ?? Number.MAX_VALUE) - (b.time ?? Number.MAX_VALUE));
   return { lines, problems };
 }

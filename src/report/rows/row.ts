@@ -10,7 +10,7 @@ export interface Row {
   readonly items: readonly string[];
   readonly time: number | null;
   /** The time at which an operation completed, or a gap ends. */
-  readonly end?: number;
+  readonly end?: number | undefined;
   /**
    * The text of each column. `anomaly` has the anomalies that cite the row, such as `A1`, and the
    * kinds that the row is a case of.

@@ -1,18 +1,16 @@
+// The top of an invalid run's report. A finding is a group of anomalies with one probable cause.
+// Each is explained by its best example, and the others are folded away.
+
 import { formatDuration, plural } from '../../base/format.ts';
-import { isRecord } from '../../base/value-checks.ts';
 import { describeRelated } from '../../checker/findings.ts';
 import { mayHaveEffect } from '../../checker/health/faults.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
-import type { Pair } from '../../history/operation.ts';
 import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
-import { describeAnomalyKind, describeEdgeKind } from '../anomaly-descriptions.ts';
+import { describeAnomalyKind } from '../anomaly-descriptions.ts';
 import { faultPeriod, formatTime, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
-import { formatTransaction } from '../micro-operations.ts';
 import { clientLanes } from '../timeline/client-lanes.ts';
-import type { TwoLeaders } from '../timeline/lanes.ts';
-import { TimeBars } from '../timeline/time-bars.ts';
 import {
   anomalyId,
   anomalyLink,
@@ -22,7 +20,9 @@ import {
   momentLink,
   type Timeline,
 } from '../timeline/timeline.ts';
-import { citedOperations, describeClient, indexPairs, type PairLookup } from './cited-operations.ts';
+import type { TwoLeaders } from '../timeline/two-leaders.ts';
+import { citedOperations, indexPairs, type PairLookup } from './cited-operations.ts';
+import { cycleDiagram } from './cycle-diagram.ts';
 import { faultName } from './faults-section.ts';
 
 /** The data needed to describe an anomaly, apart from the anomaly itself. */
@@ -54,6 +54,7 @@ export function findingsSection(
     return html`<details class="finding" data-kind="${finding.kind}"${index === 0 && html` open`}><summary><h2>${finding.title}</h2> <span class="note">${describeAnomalyKind(finding.kind)}</span></summary>
 ${first !== undefined && example(finding, first, cause, context)}${moreExamples(finding, others, context)}</details>`;
   });
+
   const rest = results.findings.length - entries.length;
   return html`<section id="findings" aria-label="Findings">${entries}
 ${rest > 0 && html`<p class="note">And ${plural(rest, 'more finding')}: see results.json.</p>`}</section>`;
@@ -71,22 +72,34 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
   const id = anomalyId(index);
   const mark = context.timeline.marks.find((candidate) => candidate.id === id);
   const atNs = cause?.timeNs ?? mark?.atNs;
+
+  // The anomaly's sentence is left out if the title, the cause or the cycle already says the same.
   const isRepeated =
     [finding.title, cause?.text].some((text) => text?.includes(anomaly.sentence.replace(/\.$/, ''))) ||
     (cause === null && cycleDiagram(anomaly, context.pairOf) !== null);
+  const showsAnomaly = !isRepeated || (cause === null && mark !== undefined);
   const seen = html`${!isRepeated && anomaly.sentence} ${timeLink(id, context)}`;
+
   const leaders = context.twoLeaders.find(({ fromNs, toNs }) => atNs !== undefined && fromNs <= atNs && atNs <= toNs);
   const evidence = proof(anomaly, id, context.pairOf);
-  return html`<div id="${id}"${atNs !== undefined && html` data-moment="${momentLink(atNs, id)}"`}><dl class="lines">
+  const moment = atNs !== undefined && html` data-moment="${momentLink(atNs, id)}"`;
+  const heading = finding.count > 1 ? 'Example' : 'Anomaly';
+  const faultsLine =
+    atNs !== undefined &&
+    context.timeline.bands.length > 0 &&
+    html`<dt>Faults</dt><dd>${faultsAt(atNs, mark?.lastNs ?? atNs, finding, context.timeline)}</dd>`;
+
+  return html`<div id="${id}"${moment}><dl class="lines">
 ${cause !== null && html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`}
-${(!isRepeated || (cause === null && mark !== undefined)) && html`<dt>${finding.count > 1 ? 'Example' : 'Anomaly'}</dt><dd>${seen}</dd>`}
-${atNs !== undefined && context.timeline.bands.length > 0 && html`<dt>Faults</dt><dd>${faultsAt(atNs, mark?.lastNs ?? atNs, finding, context.timeline)}</dd>`}
+${showsAnomaly && html`<dt>${heading}</dt><dd>${seen}</dd>`}
+${faultsLine}
 ${leaders !== undefined && html`<dt>Leaders</dt><dd>${leaders.sentence}</dd>`}</dl>
 ${cause === null ? evidence : html`<details class="cited"><summary>Proof</summary>${evidence}</details>`}</div>`;
 }
 
 function describeCause({ text, source, timeNs }: ExplanationStep, id: string): Html {
-  return html`<b>${text}</b> <a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>${source !== undefined && html`<code class="source">${source}</code>`}`;
+  const sourceLine = source !== undefined && html`<code class="source">${source}</code>`;
+  return html`<b>${text}</b> <a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>${sourceLine}`;
 }
 
 function timeLink(id: string, { timeline }: AnomalyContext): Content {
@@ -119,6 +132,7 @@ function faultsAt(
     .sort((a, b) => a.fromNs - b.fromNs);
   const near = nearby?.faults.slice(0, maxLinkedFaults).flatMap((index) => bands[index] ?? []);
   const named = active.length > 0 ? active : (near ?? [...before.slice(0, 1), ...after.slice(0, 1)]);
+
   const when = (band: FaultSpan): string => {
     if (band.toNs < atNs) {
       return `ended ${formatDuration(atNs - band.toNs)} earlier`;
@@ -130,10 +144,19 @@ function faultsAt(
     .slice(0, maxLinkedFaults)
     .map((band) => html` <a href="${faultLink(band, endNs)}">${band.id}</a>`);
   const rest = others.length > links.length && ` and ${others.length - links.length} more`;
-  return html`${active.length === 0 && `None ${bands.some(isActive) ? 'with a proven effect ' : ''}was active at that time.`}
-${named.map((band) => html`<div>${faultName(band, endNs)} <span class="note nowrap">${when(band)}</span></div>`)}
+
+  const noneActive =
+    active.length === 0 && `None ${bands.some(isActive) ? 'with a proven effect ' : ''}was active at that time.`;
+  const namedLines = named.map(
+    (band) => html`<div>${faultName(band, endNs)} <span class="note nowrap">${when(band)}</span></div>`,
+  );
+  const withoutFault =
+    precedesFaults === true &&
+    html`<div><b>${named.length + others.length > 0 ? 'Also seen' : 'Seen'} without a fault</b>, before the first one began.</div>`;
+  return html`${noneActive}
+${namedLines}
 ${others.length > 0 && html`<div class="note">Also seen during or just after${links}${rest}</div>`}
-${precedesFaults === true && html`<div><b>${named.length + others.length > 0 ? 'Also seen' : 'Seen'} without a fault</b>, before the first one began.</div>`}`;
+${withoutFault}`;
 }
 
 /** The other anomalies are folded away, because they have the same cause. */
@@ -147,6 +170,7 @@ function moreExamples(finding: Finding, indices: readonly number[], context: Ano
     return html`<details class="anomaly" data-kind="${anomaly.kind}" id="${id}"><summary><span class="id">${id}</span> <b class="kind">${anomaly.kind}</b> ${anomaly.sentence}</summary>
 <p>${timeLink(id, context)} <span class="note">${describeAnomalyKind(anomaly.kind)}</span></p>${proof(anomaly, id, context.pairOf)}</details>`;
   });
+
   const rest = finding.anomalies.length - 1 - entries.length;
   const related = describeRelated(finding);
   if (entries.length === 0) {
@@ -180,76 +204,3 @@ function details({ details: facts = {} }: Anomaly, hasDiagram: boolean): Content
 }
 
 const detailsInDiagram: readonly string[] = ['transactions', 'edges', 'order'];
-
-/** The maximum number of transactions drawn per cycle. The complete cycle is in results.json. */
-const maxCycleTransactions = 12;
-
-/**
- * Draws a cycle of transactions, showing what each one did and why it precedes the next. Returns
- * null if there is no cycle.
- */
-export function cycleDiagram(anomaly: Anomaly, pairOf: PairLookup): Html | null {
-  const members = cycleMembers(anomaly, pairOf);
-  if (members.length === 0) {
-    return null;
-  }
-  const listed = members.slice(0, maxCycleTransactions);
-  const omitted = members.length - listed.length;
-  const last = members.at(-1);
-  const bars = new TimeBars(listed.flatMap(({ pair }) => pair ?? []));
-  const rest: Content =
-    omitted > 0 && html`<li class="edge">and ${plural(omitted, 'transaction')} more: see results.json</li>`;
-  return html`<ol class="cycle" aria-label="The cycle">
-${listed.map((member, index) => html`${transaction(member, bars)}${index < members.length - 1 && edge(member, '↓')}`)}${rest}${last !== undefined && edge(last, `↩ back to ${members[0]?.name ?? ''}:`)}</ol>
-${legend(members)}`;
-}
-
-function legend(members: readonly CycleMember[]): Html {
-  const edgeKinds = [...new Set(members.map(({ kind }) => kind))];
-  const entries = edgeKinds.flatMap((kind) => {
-    const description = describeEdgeKind(kind);
-    return description === null ? [] : [html`<li><b>${kind}</b>: ${description}</li>`];
-  });
-  return html`<ul class="kinds note">${entries}</ul>`;
-}
-
-/** A transaction in a cycle, with the reason it must precede the next one. */
-interface CycleMember {
-  readonly name: string;
-  readonly pair: Pair | undefined;
-  readonly kind: string;
-  readonly reason: string;
-}
-
-function cycleMembers({ details }: Anomaly, pairOf: PairLookup): CycleMember[] {
-  const { transactions, edges } = details ?? {};
-  if (!Array.isArray(transactions) || !Array.isArray(edges) || transactions.length !== edges.length) {
-    return [];
-  }
-  return transactions.flatMap((entry: unknown, position): CycleMember[] => {
-    const next: unknown = edges[position];
-    if (!isRecord(entry) || !isRecord(next)) {
-      return [];
-    }
-    const index = entry['completion'] ?? entry['invocation'];
-    const pair = typeof index === 'number' ? pairOf(index) : undefined;
-    return [{ name: `T${entry['transaction']}`, pair, kind: String(next['kind']), reason: String(next['reason']) }];
-  });
-}
-
-function transaction({ name, pair }: CycleMember, bars: TimeBars): Html {
-  if (pair === undefined) {
-    return html`<li class="transaction"><b>${name}</b> missing in the stored history</li>
-`;
-  }
-  const { invocation, completion } = pair;
-  const microOperations = formatTransaction(completion?.type === 'ok' ? completion.value : invocation.value);
-  const client = html`<span class="note">${describeClient(pair)}, ${completion?.type ?? 'open'}</span>`;
-  return html`<li class="transaction"><b>${name}</b> <span class="code">${microOperations}</span> ${client}${bars.draw(pair)}</li>
-`;
-}
-
-function edge({ kind, reason }: CycleMember, arrow: string): Html {
-  return html`<li class="edge">${arrow} <b>${kind}</b> ${reason}</li>
-`;
-}

@@ -4,9 +4,10 @@ import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import type { ClientOperation } from '../outcomes.ts';
 import { dataElement, outcomes, quantileNames, type ReportData } from '../page-data.ts';
-import { findTwoLeaders, nodeLanes, traceNotes } from '../timeline/lanes.ts';
+import { nodeLanes, traceNotes } from '../timeline/lanes.ts';
 import { latencyQuantiles, latencyScatter, type Scatter, throughput } from '../timeline/series.ts';
 import { momentLink, type Timeline } from '../timeline/timeline.ts';
+import { findTwoLeaders } from '../timeline/two-leaders.ts';
 import { citedIndices } from './cited-operations.ts';
 
 /**
@@ -36,13 +37,23 @@ export function chartsSection(
     }),
     ticks: timeline.ticks.map(({ atNs, ...tick }) => ({ ...tick, time: atNs / 1e9 })),
   };
+
   const perInterval = scatter.total / data.throughput.ok.length;
   const intervals = `in intervals of ${formatDuration(timeline.bucketNs)}`;
+  const throughputChart =
+    perInterval >= minPerInterval.throughput &&
+    chart('throughput', 'Throughput', `completions per second, ${intervals}`, outcomes);
+  const latencyChart =
+    scatter.total === 0 ? noChartsNote : chart('latency', 'Latency per operation', sampleNote(scatter), outcomes);
+  const quantilesChart =
+    perInterval >= minPerInterval.quantiles &&
+    chart('quantiles', 'Latency quantiles', `of successful operations, ${intervals}`, quantileNames);
+
   return html`<section id="charts" aria-labelledby="charts-title"><h2 id="charts-title">Charts</h2>
 <noscript><p class="note">The charts and the time cursor need JavaScript.</p></noscript>
-${perInterval >= minPerInterval.throughput && chart('throughput', 'Throughput', `completions per second, ${intervals}`, outcomes)}
-${scatter.total === 0 ? noChartsNote : chart('latency', 'Latency per operation', sampleNote(scatter), outcomes)}
-${perInterval >= minPerInterval.quantiles && chart('quantiles', 'Latency quantiles', `of successful operations, ${intervals}`, quantileNames)}
+${throughputChart}
+${latencyChart}
+${quantilesChart}
 ${lanes}</section>
 ${dataElement(data)}`;
 }
@@ -57,12 +68,17 @@ export function rolesFigure(input: ReportInput, timeline: Timeline): Content {
   if (traces.every(({ roles }) => roles.length === 0)) {
     return notes;
   }
+
   const overlaps = findTwoLeaders(input, timeline).map(
     ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
   );
-  return html`<figure><figcaption><h3>Nodes</h3>${traces.some(({ lines }) => lines > 0) ? traceLegend : statusLegend}</figcaption>
+  const legend = traces.some(({ lines }) => lines > 0) ? traceLegend : statusLegend;
+  const twoLeaders =
+    overlaps.length > 0 &&
+    html`<details><summary>Two leaders at once, ${plural(overlaps.length, 'time')}</summary><ul>${overlaps}</ul></details>`;
+  return html`<figure><figcaption><h3>Nodes</h3>${legend}</figcaption>
 ${nodeLanes(input, timeline)}${notes}
-${overlaps.length > 0 && html`<details><summary>Two leaders at once, ${plural(overlaps.length, 'time')}</summary><ul>${overlaps}</ul></details>`}</figure>${hatchPattern}`;
+${twoLeaders}</figure>${hatchPattern}`;
 }
 
 /** The hatch pattern for periods in which a node was silent. */

@@ -1,3 +1,6 @@
+// Describes operations for the report, and renders the table of those that an anomaly cites as its
+// proof. An anomaly cites them by their indexes in the history.
+
 import { isDeepStrictEqual } from 'node:util';
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
@@ -54,13 +57,17 @@ export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup
   const pairs = new Set(cited.flatMap((index) => pairOf(index) ?? []));
   const missing = cited.filter((index) => pairOf(index) === undefined);
   const rest = anomaly.operations.length - cited.length;
+
   const bars = new TimeBars([...pairs]);
   const rows = [...pairs]
     .sort((a, b) => a.invocation.index - b.invocation.index)
     .map((pair) => row(pair, bars, anomaly));
+  const missingRows = missing.map(
+    (index) => html`<tr><td class="num">${index}</td><td colspan="5">missing in the stored history</td></tr>`,
+  );
   return html`<div class="scroll" role="group" aria-label="Operations of ${id}" tabindex="0"><table class="stack operations">
 <thead><tr><th class="num">operation</th><th>client</th><th>request and result</th><th>outcome</th><th class="num">time</th><th class="when">when (not to scale)</th></tr></thead>
-<tbody>${rows}${missing.map((index) => html`<tr><td class="num">${index}</td><td colspan="5">missing in the stored history</td></tr>`)}</tbody></table></div>
+<tbody>${rows}${missingRows}</tbody></table></div>
 ${rest > 0 && html`<p class="note">And ${plural(rest, 'more operation')}: see results.json.</p>`}`;
 }
 
@@ -76,9 +83,13 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
   const times =
     invocation.time !== undefined &&
     html`${formatTime(invocation.time)}${completion !== null && html` – <br>${formatTime(completion.time)}`}`;
+  const highlights = resultHighlights(completion?.value, anomaly).map((sentence) => html`<br><em>${sentence}</em>`);
+  const errorNote =
+    error !== undefined && html` <span class="code">${error.code}: ${truncateText(error.message, 160)}</span>`;
+
   return html`<tr><td class="num" data-label="operation">${link}</td><td>${describeClient(pair)}</td>
-<td class="code value">${describeOperation(pair)}${resultHighlights(completion?.value, anomaly).map((sentence) => html`<br><em>${sentence}</em>`)}</td>
-<td><span class="type ${outcome}">${outcome}</span>${error !== undefined && html` <span class="code">${error.code}: ${truncateText(error.message, 160)}</span>`}</td>
+<td class="code value">${describeOperation(pair)}${highlights}</td>
+<td><span class="type ${outcome}">${outcome}</span>${errorNote}</td>
 <td class="num">${times}</td><td class="when">${bars.draw(pair)}</td></tr>
 `;
 }
@@ -120,11 +131,15 @@ export function resultHighlights(value: unknown, { details: facts }: Anomaly): s
   if (!isRecord(facts)) {
     return [];
   }
+
+  // A read of a set or a list.
   const { element } = facts;
   if (Array.isArray(value) && (typeof element === 'number' || typeof element === 'string')) {
     const count = value.filter((each) => each === element).length;
     return [`${quoted(element)} is ${count === 0 ? 'not ' : ''}among them${count > 1 ? ` ${count} times` : ''}`];
   }
+
+  // A read of the broadcast messages that a node has delivered.
   if (!isDeliveries(value)) {
     return [];
   }

@@ -13,12 +13,14 @@ export function faultsSection({ results }: AnalyzedHistory, timeline: Timeline, 
   if (timeline.bands.length === 0 && map === null) {
     return null;
   }
+
   // A majority only matters to a system that elects a leader.
   const hasLeader = results.faults.some(({ leader }) => typeof leader === 'string');
   const rows = timeline.bands.map((band, index) => {
     const quorum = hasLeader && html`<td data-label="quorum left">${describeQuorum(results.faults, index)}</td>`;
     return faultRow(band, timeline.endNs, html`<td class="wide">${describeImpact(results, index)}</td>${quorum}`);
   });
+
   const table = html`<div class="scroll" role="group" aria-label="Table of faults" tabindex="0"><table class="stack">
 <thead><tr><th>fault</th><th>time</th><th>outage and recovery</th>${hasLeader && html`<th>quorum left</th>`}<th>effect</th></tr></thead>
 <tbody>${rows}</tbody></table></div>`;
@@ -36,7 +38,9 @@ function faultRow(band: FaultSpan, endNs: number, impact: Html): Html {
   const { fault, id } = band;
   const effect = html`<span class="${fault.effective ? 'good' : 'bad'}">${describeEffect(fault)}</span>`;
   const evidence = fault.evidence.map((sentence) => html`<li>${sentence}</li>`);
+  const effectCell =
+    evidence.length === 0 ? effect : html`<details><summary>${effect}</summary><ul>${evidence}</ul></details>`;
   return html`<tr id="${id}"><td class="wide">${faultName(band, endNs)}</td><td class="nowrap">${faultPeriod(fault)}</td>${impact}
-<td class="evidence">${evidence.length === 0 ? effect : html`<details><summary>${effect}</summary><ul>${evidence}</ul></details>`}</td></tr>
+<td class="evidence">${effectCell}</td></tr>
 `;
 }

@@ -33,25 +33,29 @@ export function verdictHeader(
     plural(operations, 'operation'),
     plural(faults.length, 'fault'),
   ];
+
   const badge = live === 'running' ? html`<span class="badge running">running</span>` : verdictBadge(valid);
   const refresh = html`<label class="note"><input type="checkbox" id="refresh" checked> Refresh until the report is final</label>`;
   return html`<header id="verdict"><h1>${badge} <span>${name}</span></h1>
 <p class="note">${[...facts, ...size].join(' · ')}</p>${live !== undefined && refresh}</header>`;
 }
 
+/** The header of a run's report, with the settings that tell it from similar runs. */
 export function headerSection(run: RunData): Html {
   const { test } = run;
-  const { system, workload, nodes, backend, kubernetes, seed, bug } = test.options;
-  return verdictHeader(run, `${workload.name} on ${describeSystem(test)}`, [
-    ...(bug === null ? [] : [`planted bug ${bug}`]),
-    ...system.overridden
-      .filter((name) => bug === null || name !== 'bug')
-      .map((name) => `${name}=${system.options[name]}`),
-    backend === 'sim'
-      ? plural(nodes.length, 'simulated node')
-      : `${plural(nodes.length, 'node')} ${kubernetes === undefined ? 'in Docker' : 'on Kubernetes'}`,
-    `seed ${seed}`,
-  ]);
+  const { system, workload, seed, bug } = test.options;
+  const facts = bug === null ? [] : [`planted bug ${bug}`];
+  const chosenOptions = system.overridden.filter((name) => bug === null || name !== 'bug');
+  facts.push(...chosenOptions.map((name) => `${name}=${system.options[name]}`));
+  facts.push(describeNodes(test), `seed ${seed}`);
+  return verdictHeader(run, `${workload.name} on ${describeSystem(test)}`, facts);
+}
+
+function describeNodes({ options: { nodes, backend, kubernetes } }: TestRecord): string {
+  if (backend === 'sim') {
+    return plural(nodes.length, 'simulated node');
+  }
+  return `${plural(nodes.length, 'node')} ${kubernetes === undefined ? 'in Docker' : 'on Kubernetes'}`;
 }
 
 function describeSystem({ options, cluster }: TestRecord): string {

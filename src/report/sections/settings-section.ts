@@ -10,6 +10,7 @@ import type { ReportInput, RunFile } from '../input.ts';
 
 /** The maximum number of files listed. A typical run has fewer. */
 const maxListedFiles = 200;
+/** Objects that are nested more deeply are shown as JSON. */
 const maxFactDepth = 4;
 
 /**
@@ -26,9 +27,13 @@ export function settingsSection(input: ReportInput): Html {
     'expected guarantee': options.system.guarantee,
     'optional guarantees': options.system.optionalGuarantees?.join(', ') ?? null,
   };
+  const replayNote =
+    input.live === undefined &&
+    html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`;
+
   return html`<section id="reproduce" aria-labelledby="again"><h2 id="again">Reproduce</h2>
 ${copyableCommand('command', 'again', command)}
-${input.live === undefined && html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`}
+${replayNote}
 <details id="settings"><summary>Settings, environment and files</summary>
 <h3>Run</h3>${factList(run)}
 <h3>Options</h3>${factList(readableOptions(input))}
@@ -38,23 +43,27 @@ ${traceTable(input)}
 ${input.files !== null && html`<h3>Files</h3>${fileList(input.files)}`}</details></section>`;
 }
 
+/** The run's options, with all of the system's, and with only the size of a shrunk run's script. */
 function readableOptions({ test }: ReportInput): Readonly<Record<string, unknown>> {
   const { system, script } = test.options;
-  return {
-    ...optionsOfSpec(test.options),
-    ...(Object.keys(system.options).length > 0 && { option: system.options }),
-    ...(script == null
-      ? {}
-      : { script: `${plural(script.faults.length, 'fault')}, ${plural(script.operations.length, 'operation')}` }),
-  };
+  const options: Record<string, unknown> = { ...optionsOfSpec(test.options) };
+  if (Object.keys(system.options).length > 0) {
+    options['option'] = system.options;
+  }
+  if (script != null) {
+    options['script'] = `${plural(script.faults.length, 'fault')}, ${plural(script.operations.length, 'operation')}`;
+  }
+  return options;
 }
 
+/** Renders an object as a list of names and values, with nested lists for nested objects. */
 function factList(facts: Readonly<Record<string, unknown>>, depth = 0): Html {
   const entries = Object.entries(facts).filter(([, value]) => !isBlank(value));
   if (entries.length === 0) {
     return html`<p class="note">Nothing was recorded.</p>`;
   }
-  return html`<dl class="environment">${entries.map(([name, value]) => html`<dt>${name}</dt><dd>${factValue(value, depth)}</dd>`)}</dl>`;
+  const items = entries.map(([name, value]) => html`<dt>${name}</dt><dd>${factValue(value, depth)}</dd>`);
+  return html`<dl class="environment">${items}</dl>`;
 }
 
 function factValue(value: unknown, depth: number): Html {
@@ -67,20 +76,25 @@ function factValue(value: unknown, depth: number): Html {
   return html`${previewValue(value ?? String(value), 1000)}`;
 }
 
+const traceColumns = ['starts', 'lines', 'sent', 'received', 'dropped', 'unreadable'];
+
 function traceTable({ test, traces }: ReportInput): Content {
   if ([...traces.values()].every(({ lines }) => lines === 0)) {
     return null;
   }
+
   const rows = test.options.nodes.map((node) => {
     const trace = traces.get(node);
     if (trace === undefined || trace.lines === 0) {
-      return html`<tr><td>${node}</td><td colspan="6">no trace</td></tr>`;
+      return html`<tr><td>${node}</td><td colspan="${traceColumns.length}">no trace</td></tr>`;
     }
     const counts = [trace.boots.length, trace.lines, trace.sent, trace.received, trace.dropped, trace.malformedLines];
-    return html`<tr><td>${node}</td>${counts.map((count) => html`<td class="num">${formatCount(count)}</td>`)}</tr>`;
+    const cells = counts.map((count) => html`<td class="num">${formatCount(count)}</td>`);
+    return html`<tr><td>${node}</td>${cells}</tr>`;
   });
+
   return html`<h3>Traces</h3><div class="scroll" role="group" aria-label="Traces" tabindex="0"><table class="compact">
-<thead><tr><th>node</th><th class="num">starts</th><th class="num">lines</th><th class="num">sent</th><th class="num">received</th><th class="num">dropped</th><th class="num">unreadable</th></tr></thead>
+<thead><tr><th>node</th>${traceColumns.map((name) => html`<th class="num">${name}</th>`)}</tr></thead>
 <tbody>${rows}</tbody></table></div>`;
 }
 
@@ -90,5 +104,6 @@ function fileList(files: readonly RunFile[]): Html {
     return html`<li><a href="${linkTo(path)}">${path}</a> <span class="note">${formatBytes(bytes)}</span></li>`;
   });
   const rest = files.length - stored.length;
-  return html`<ul class="files">${stored}${generated}</ul>${rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`}`;
+  const omitted = rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`;
+  return html`<ul class="files">${stored}${generated}</ul>${omitted}`;
 }

@@ -6,7 +6,7 @@ import { formatCounts } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import type { ClientOperation } from '../outcomes.ts';
-import { outcomes } from '../page-data.ts';
+import { outcomes, quantileNames } from '../page-data.ts';
 import { sortedLatencies } from '../timeline/series.ts';
 
 const meanings = { ok: 'happened', fail: 'certainly did not happen', info: 'may have happened' };
@@ -26,9 +26,10 @@ function functionTable(stats: HistoryStats, pairs: readonly ClientOperation[]): 
     addToList(byFunction, pair.invocation.f, pair);
   }
   const rows = Object.entries(stats.byFunction).map(([f, counts]) => functionRow(f, counts, byFunction.get(f) ?? []));
+  const totals = rows.length > 1 && html`<tfoot>${functionRow('all', stats, [])}</tfoot>`;
   return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">
-<thead><tr><th>function</th><th class="num">operations</th><th class="num">ok</th><th class="num">fail</th><th class="num">info</th><th>errors</th></tr></thead>
-<tbody>${rows}</tbody>${rows.length > 1 && html`<tfoot>${functionRow('all', stats, [])}</tfoot>`}</table></div>`;
+<thead><tr><th>function</th>${numberHeadings(['operations', ...outcomes])}<th>errors</th></tr></thead>
+<tbody>${rows}</tbody>${totals}</table></div>`;
 }
 
 function functionRow(f: string, { ok, fail, info }: OutcomeCounts, pairs: readonly ClientOperation[]): Html {
@@ -47,7 +48,7 @@ function functionRow(f: string, { ok, fail, info }: OutcomeCounts, pairs: readon
 function outcomeTable(stats: HistoryStats, pairs: readonly ClientOperation[]): Html {
   return html`<h3>Latency by outcome</h3>
 <div class="scroll" role="group" aria-label="Latency by outcome" tabindex="0"><table class="compact">
-<thead><tr><th>outcome</th><th>meaning</th><th class="num">operations</th><th class="num">p50</th><th class="num">p95</th><th class="num">p99</th><th class="num">max</th></tr></thead>
+<thead><tr><th>outcome</th><th>meaning</th>${numberHeadings(['operations', ...quantileNames])}</tr></thead>
 <tbody>${outcomes.map((outcome) => outcomeRow(outcome, stats[outcome], pairs))}</tbody></table></div>`;
 }
 
@@ -62,4 +63,8 @@ function outcomeRow(outcome: keyof OutcomeCounts, count: number, pairs: readonly
   });
   return html`<tr><td><span class="type ${outcome}">${outcome}</span></td><td>${meanings[outcome]}</td><td class="num">${formatCount(count)}</td>${cells}</tr>
 `;
+}
+
+function numberHeadings(names: readonly string[]): Content {
+  return names.map((name) => html`<th class="num">${name}</th>`);
 }

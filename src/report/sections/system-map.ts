@@ -1,7 +1,8 @@
-import { addToSet, getOrCreate } from '../../base/multimap.ts';
+import { addToList, addToSet } from '../../base/multimap.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import type { Link } from '../../cluster/cluster.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
 import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -25,7 +26,15 @@ interface Box {
   readonly x: number;
   readonly y: number;
   readonly width: number;
+  /** Whether this is a server outside the cluster, which faults cannot reach. */
   readonly isOutside: boolean;
+}
+
+/** The boxes by name, and the size of the drawing in pixels. */
+interface Layout {
+  readonly boxes: ReadonlyMap<string, Box>;
+  readonly width: number;
+  readonly height: number;
 }
 
 /**
@@ -37,26 +46,35 @@ export function systemMap({ test, operations }: RunData, timeline: Timeline): Co
   if (connections.length === 0) {
     return null;
   }
-  const { nodes, system } = test.options;
-  const outside = [...new Set(connections.flatMap(({ to, isOutside }) => (isOutside ? [to] : [])))];
-  const dependencies = [...system.dependencies, ...outside];
-  const height = Math.max(nodes.length, dependencies.length) * rowHeight;
-  const column = (names: readonly string[], x: number): readonly Box[] => {
-    const width = Math.max(...names.map((name) => name.length), 8) * charWidth + 20;
-    const top = (height - names.length * rowHeight + rowHeight - boxHeight) / 2;
-    return names.map((name, row) => ({ name, x, y: top + row * rowHeight, width, isOutside: outside.includes(name) }));
-  };
-  const left = column(nodes, hasPeerConnections(nodes, connections) ? arcsWidth : 1);
-  const right = column(dependencies, (left[0]?.x ?? 0) + (left[0]?.width ?? 0) + columnGap);
-  const boxes = new Map([...left, ...right].map((box) => [box.name, box]));
+  const { boxes, width, height } = layOut(test.options, connections);
   const linkFaults = faultsByLink(timeline.bands, operations);
-  const last = right[0] ?? left[0];
-  const width = (last?.x ?? 0) + (last?.width ?? 0) + 1;
-  const outsideNote = outside.length === 0 ? '' : ', and cannot reach the dashed ones';
+  const outsideNote = connections.some(({ isOutside }) => isOutside) ? ', and cannot reach the dashed ones' : '';
   return html`<figure><figcaption><h3>The system</h3><p>which nodes connect to which; faults affected the coloured connections${outsideNote}</p></figcaption>
 <svg class="map" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${describeConnections(connections)}">
 ${uniqueLinks(connections).map((pair) => drawConnection(pair, boxes, linkFaults))}
 ${[...boxes.values()].map((box) => drawBox(box, timeline.bands))}</svg></figure>`;
+}
+
+/** Puts the nodes in the left column, and everything else in the right, both centred vertically. */
+function layOut({ nodes, system }: RunSpec, connections: readonly NodeConnection[]): Layout {
+  const outside = new Set(connections.filter(({ isOutside }) => isOutside).map(({ to }) => to));
+  const dependencies = [...system.dependencies, ...outside];
+  const height = Math.max(nodes.length, dependencies.length) * rowHeight;
+  const column = (names: readonly string[], x: number): readonly Box[] => {
+    const width = columnWidth(names);
+    const top = (height - names.length * rowHeight + rowHeight - boxHeight) / 2;
+    return names.map((name, row) => ({ name, x, y: top + row * rowHeight, width, isOutside: outside.has(name) }));
+  };
+
+  const leftX = hasPeerConnections(nodes, connections) ? arcsWidth : 1;
+  const rightX = leftX + columnWidth(nodes) + columnGap;
+  const boxes = [...column(nodes, leftX), ...column(dependencies, rightX)];
+  const width = Math.max(0, ...boxes.map((box) => box.x + box.width)) + 1;
+  return { boxes: new Map(boxes.map((box) => [box.name, box])), width, height };
+}
+
+function columnWidth(names: readonly string[]): number {
+  return Math.max(...names.map((name) => name.length), 8) * charWidth + 20;
 }
 
 function hasPeerConnections(nodes: readonly string[], connections: readonly NodeConnection[]): boolean {
@@ -92,9 +110,10 @@ function faultsByLink(
 ): ReadonlyMap<string, readonly FaultSpan[]> {
   const linkFaults = new Map<string, FaultSpan[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {
-    const target = recordOf(recordOf(operations[band.fault.operations[0] ?? -1]?.value)['target']);
+    const injection = operations[band.fault.operations[0] ?? -1];
+    const target = recordOf(recordOf(injection?.value)['target']);
     for (const link of faultLinks(band.fault.nemesis, target)) {
-      getOrCreate(linkFaults, link, () => []).push(band);
+      addToList(linkFaults, link, band);
     }
   }
   return linkFaults;
@@ -124,10 +143,12 @@ function drawConnection(
   if (fromBox === undefined || toBox === undefined) {
     return null;
   }
+
   const faults = new Set([`${from} ${to}`, `${to} ${from}`, from, to].flatMap((link) => linkFaults.get(link) ?? []));
   const colours = [...new Set([...faults].map(({ colour }) => colour))];
   const ids = [...faults].map(({ id, fault }) => `${id} ${fault.nemesis}`).join(', ');
   const title = `${from} to ${to}: ${toBox.isOutside ? 'out of reach of faults' : ids || 'not affected by any fault'}`;
+
   const style = toBox.isOutside ? 'wire outside' : 'wire';
   const lines = colours.length === 0 ? [style] : colours.map((colour) => `wire hit c${colour}`);
   return lines.map((name, index) => {
@@ -150,13 +171,20 @@ function pathBetween(fromBox: Box, toBox: Box, shift: number): string {
   return `M${fromBox.x},${fromY} C${controlX},${fromY} ${controlX},${toY} ${toBox.x},${toY}`;
 }
 
+/**
+ * Draws a box, with a small square for each kind of fault that hit the node rather than its links.
+ */
 function drawBox({ name, x, y, width, isOutside }: Box, bands: readonly FaultSpan[]): Html {
   const faults = bands.filter(({ fault: { nemesis, effective, hit = [] } }) => {
     return effective && nemesis !== 'partition' && nemesis !== 'network' && hit.includes(name);
   });
   const marks = [...new Map(faults.map((band) => [band.colour, band])).values()];
+  const squares = marks.map(
+    ({ colour, fault }, index) =>
+      html`<rect class="fault c${colour}" x="${x + 4 + 9 * index}" y="${y - 3}" width="7" height="7"><title>${`${name} was hit by ${fault.nemesis}`}</title></rect>`,
+  );
   return html`<g><rect class="box${isOutside ? ' outside' : ''}" x="${x}" y="${y}" width="${width}" height="${boxHeight}" rx="5"/>
 <text x="${x + width / 2}" y="${y + 18}" text-anchor="middle">${name}</text>
-${marks.map(({ colour, fault }, index) => html`<rect class="fault c${colour}" x="${x + 4 + 9 * index}" y="${y - 3}" width="7" height="7"><title>${`${name} was hit by ${fault.nemesis}`}</title></rect>`)}</g>
+${squares}</g>
 `;
 }

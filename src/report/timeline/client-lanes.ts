@@ -1,3 +1,8 @@
+// Draws a linearizability violation as Porcupine does, with one lane for each client:
+//
+//   client 1   [1 write(1)]   [2 write(2)]
+//   client 2                                 [read() → 1: impossible]
+
 import { isRecord } from '../../base/value-checks.ts';
 import { truncateMiddle } from '../../checker/linearizability/values.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
@@ -86,6 +91,7 @@ function laneOperations(
   { skippedSteps, steps, stuck, source, newer }: PartialLinearization,
   pairOf: PairLookup,
 ): LaneOperation[] {
+  // An operation with several roles gets the last of them.
   const roles = new Map<unknown, OperationRole>([
     ...steps.map(({ operation }) => [operation, 'other'] as const),
     ...stuck.map((operation) => [operation, 'impossible'] as const),
@@ -114,7 +120,9 @@ class Axis {
   readonly #events: readonly Operation[];
 
   constructor(pairs: readonly Pair[]) {
-    const events = pairs.flatMap((pair) => [pair.invocation, ...(definiteCompletion(pair) ?? [])]);
+    const events = pairs
+      .flatMap((pair) => [pair.invocation, definiteCompletion(pair)])
+      .filter((event) => event !== null);
     this.#events = [...new Set(events)].sort((a, b) => recordedPosition(a) - recordedPosition(b));
   }
 
@@ -122,10 +130,11 @@ class Axis {
    * Returns the columns that an operation spans. An operation with no known end extends to the last
    * column.
    */
-  span(pair: Pair): readonly [from: number, to: number] {
+  span(pair: Pair): { readonly from: number; readonly to: number } {
     const from = this.#events.indexOf(pair.invocation);
-    const [end] = definiteCompletion(pair) ?? [];
-    return [from, end === undefined ? this.#events.length : Math.max(from + 1, this.#events.indexOf(end))];
+    const end = definiteCompletion(pair);
+    const to = end === null ? this.#events.length : Math.max(from + 1, this.#events.indexOf(end));
+    return { from, to };
   }
 
   /** Places a lane's operations in their columns, and fills the gaps with empty cells. */
@@ -133,7 +142,7 @@ class Axis {
     let column = 0;
     const gapUntil = (to: number) => to > column && html`<td colspan="${to - column}"></td>`;
     const cells = lane.map((operation) => {
-      const [from, to] = this.span(operation.pair);
+      const { from, to } = this.span(operation.pair);
       const gap = gapUntil(from);
       column = to;
       return [gap, operationCell(operation, to - from)];
@@ -149,8 +158,8 @@ class Axis {
 }
 
 /** Returns an operation's completion, or null if the operation may still take effect later. */
-function definiteCompletion({ completion }: Pair): readonly [Operation] | null {
-  return completion === null || completion.type === 'info' ? null : [completion];
+function definiteCompletion({ completion }: Pair): Operation | null {
+  return completion === null || completion.type === 'info' ? null : completion;
 }
 
 /**
@@ -159,12 +168,12 @@ function definiteCompletion({ completion }: Pair): readonly [Operation] | null {
  */
 function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOperation[][] {
   const lanes: LaneOperation[][] = [];
-  for (const operation of operations.toSorted((a, b) => axis.span(a.pair)[0] - axis.span(b.pair)[0])) {
-    const [from] = axis.span(operation.pair);
+  for (const operation of operations.toSorted((a, b) => axis.span(a.pair).from - axis.span(b.pair).from)) {
+    const { from } = axis.span(operation.pair);
     const client = describeClient(operation.pair);
     const freeLane = lanes.find((lane) => {
       const { pair } = lane.at(-1)!;
-      return describeClient(pair) === client && axis.span(pair)[1] <= from;
+      return describeClient(pair) === client && axis.span(pair).to <= from;
     });
     if (freeLane === undefined) {
       lanes.push([operation]);
@@ -181,18 +190,25 @@ function operationCell({ pair, role, step }: LaneOperation, columns: number): Ht
     invocation.time === undefined ? '' : `, ${formatTime(invocation.time)} – ${formatTime(completion?.time)}`;
   const state = step === null ? '' : `; the state after it is ${step.state}`;
   const title = `operation ${completion?.index ?? invocation.index}${times}, ${completion?.type ?? 'open'}${state}`;
+
   const caption = captions[role];
-  return html`<td colspan="${columns}"><div class="call ${role}${definiteCompletion(pair) === null && ' open'}" title="${title}"><span class="code">${step !== null && html`<b>${step.number}</b> `}${formatCall(pair)}</span>${caption !== null && html`<small>${caption}</small>`}</div></td>`;
+  const openClass = definiteCompletion(pair) === null && ' open';
+  const number = step !== null && html`<b>${step.number}</b> `;
+  const note = caption !== null && html`<small>${caption}</small>`;
+  return html`<td colspan="${columns}"><div class="call ${role}${openClass}" title="${title}"><span class="code">${number}${formatCall(pair)}</span>${note}</div></td>`;
 }
 
 /** Describes a call, such as `write(1)` or `read() → 1`. */
 function formatCall({ invocation: { f, value: input }, completion }: Pair): string {
   const format = (value: unknown): string =>
     f === 'txn' ? formatTransaction(value) : truncateMiddle(previewValue(value), 28);
+
+  // Histories repeat a write's value in its completion, and some put a read's in its invocation.
   const isSame = JSON.stringify(completion?.value) === JSON.stringify(input);
   const isRead = /^(read|get)/.test(f);
   const hasInput = input !== null && input !== undefined && !(isRead && isSame);
   const call = `${f}(${hasInput ? format(input) : ''})`;
+
   if (completion === null || completion.type === 'info') {
     return `${call} → ?`;
   }

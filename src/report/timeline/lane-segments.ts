@@ -1,3 +1,8 @@
+// Reduces a node's trace to what its lane can show: a bounded number of periods and marks.
+//
+// A trace has the node's own clock. In all functions here, adding `offsetNs` converts its times to
+// the run's, and `endNs` is the end of the time axis.
+
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
 /**
@@ -17,6 +22,11 @@ export interface RoleSegment extends TimeRange {
 export interface TimeRange {
   readonly fromNs: number;
   readonly toNs: number;
+}
+
+export interface CommitStep {
+  readonly atNs: number;
+  readonly commitIndex: number;
 }
 
 /**
@@ -42,7 +52,8 @@ const minSegmentFraction = 1 / 800;
  * happened.
  */
 const maxMixedFraction = 1 / 60;
-const commitSlices = 400;
+/** The number of intervals into which the run is divided for commit indexes and marks. */
+const sliceCount = 400;
 
 /**
  * Splits a node's trace into periods with a constant role. The last period ends when the run or the
@@ -58,6 +69,7 @@ export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number):
     if (toNs <= fromNs) {
       continue;
     }
+
     const segment = { role: change.role, term: change.term, fromNs, toNs, changes: 1 };
     const last = segments.at(-1);
     const isContinuation =
@@ -102,6 +114,8 @@ export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number)
   const ranges = trace.gaps
     .filter((silence) => hasMessages || silence.restarted)
     .map(({ from, to }) => ({ fromNs: from + offsetNs, toNs: to + offsetNs }));
+
+  // A trace that ends a second or more before the run does is silent from then on.
   const last = trace.boots.at(-1);
   if (hasMessages && last !== undefined && endNs - (last.lastTime + offsetNs) >= 1e9) {
     ranges.push({ fromNs: last.lastTime + offsetNs, toNs: endNs });
@@ -115,17 +129,17 @@ export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number)
  * Returns the commit index over time. The run is divided into 400 intervals, and only the last
  * value in each interval is kept.
  */
-export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): (readonly [number, number])[] {
-  const steps: (readonly [number, number])[] = [];
+export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): CommitStep[] {
+  const steps: CommitStep[] = [];
   let slice = -1;
   for (const { time, commitIndex } of trace.commits) {
     const atNs = Math.min(endNs, Math.max(0, time + offsetNs));
-    const currentSlice = Math.floor((atNs / endNs) * commitSlices);
+    const currentSlice = Math.floor((atNs / endNs) * sliceCount);
     if (currentSlice === slice) {
       steps.pop();
     }
     slice = currentSlice;
-    steps.push([atNs, commitIndex]);
+    steps.push({ atNs, commitIndex });
   }
   return steps;
 }
@@ -141,7 +155,7 @@ export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): La
     if (atNs < 0 || atNs > endNs) {
       continue;
     }
-    const slice = `${kind} ${Math.floor((atNs / endNs) * commitSlices)}`;
+    const slice = `${kind} ${Math.floor((atNs / endNs) * sliceCount)}`;
     marks.set(slice, { kind, atNs, description, count: (marks.get(slice)?.count ?? 0) + 1 });
   }
   return [...marks.values()];

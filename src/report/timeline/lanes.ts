@@ -1,10 +1,16 @@
+// Draws the nodes' roles over time. Each drawing is an SVG that fills the available width. Its
+// content is in an inner SVG with the class `zoom`, which the page's script scales and moves to
+// show a part of the run.
+
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import type { NodeTrace } from '../../system/node-trace.ts';
 import { formatTime } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
+import { axisRow, cursorLine, label, percent, span } from './axis.ts';
 import {
+  type CommitStep,
   commitSteps,
   type LaneMark,
   laneMarks,
@@ -18,12 +24,6 @@ import type { Timeline } from './timeline.ts';
 const roleHeight = 20;
 const commitHeight = 20;
 const laneHeight = roleHeight + commitHeight + 4;
-
-/*
- * All drawings in this file are SVGs that fill the available width. Their content is in an inner
- * SVG with the class `zoom`, which the page's script scales and moves to show a part of the run.
- * Positions are percentages of the whole run, so that everything lines up with the charts.
- */
 
 /** Draws one lane per node, with the node's role and term on top and its commit index below. */
 export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
@@ -44,10 +44,6 @@ ${axisRow}
 </div>`;
 }
 
-export const axisRow = html`<div class="lane axis-row"><div class="lane-name">seconds</div><svg class="plot axis" height="20" aria-hidden="true"></svg></div>`;
-/** The time cursor, which the page's script moves. */
-export const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0" y2="100%"/>`;
-
 function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: number): Html {
   const trace = input.traces.get(node);
   const offsetNs = ownValue(input.test.traceOffsetsNs, node);
@@ -60,13 +56,16 @@ function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: n
   if (trace.roles.length === 0) {
     return emptyLane(node, 'its trace records no Raft role');
   }
+
   const segments = roleSegments(trace, offsetNs, timeline.endNs);
   const silentRanges = silentPeriods(trace, offsetNs, timeline.endNs);
   const lastCommitIndex = trace.commits.at(-1)?.commitIndex;
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitIndex !== undefined && html`<span title="last commit index seen">${formatCount(lastCommitIndex)}</span>`}</div>
+  const lastCommit =
+    lastCommitIndex !== undefined && html`<span title="last commit index seen">${formatCount(lastCommitIndex)}</span>`;
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommit}</div>
 <svg class="plot" height="${laneHeight}" role="img" aria-label="${describeLane(node, trace, segments)}"><svg class="zoom" x="0%" width="100%">
 ${segments.map((segment) => roleBar(node, segment, timeline.endNs))}
-${silentRanges.map(({ fromNs, toNs }) => html`<rect class="silent" ${span(fromNs, toNs, timeline.endNs)} y="0" height="${roleHeight}"><title>${`${node}: unresponsive for ${formatDuration(toNs - fromNs)}`}</title></rect>`)}
+${silentRanges.map((range) => silentBar(node, range, timeline.endNs))}
 ${segments.map((segment) => termLabel(segment, silentRanges, timeline.endNs))}
 ${laneMarks(trace, offsetNs, timeline.endNs).map((mark) => laneMark(node, mark, timeline.endNs))}
 ${commitLine(commitSteps(trace, offsetNs, timeline.endNs), timeline.endNs, maxCommit)}</svg></svg></div>`;
@@ -89,6 +88,11 @@ function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
 `;
 }
 
+function silentBar(node: string, { fromNs, toNs }: TimeRange, endNs: number): Html {
+  const title = `${node}: unresponsive for ${formatDuration(toNs - fromNs)}`;
+  return html`<rect class="silent" ${span(fromNs, toNs, endNs)} y="0" height="${roleHeight}"><title>${title}</title></rect>`;
+}
+
 /**
  * Labels a role bar with the node's term. If the node was silent for part of that time, that part
  * of the bar is hatched. The label must fit before it, because text is illegible on the hatching.
@@ -103,7 +107,7 @@ function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], end
   if (until <= fromNs) {
     return null;
   }
-  return label([`term ${term}`, String(term)], { fromNs, toNs: until }, endNs, 14, role);
+  return label({ long: `term ${term}`, short: String(term), y: 14, style: role }, { fromNs, toNs: until }, endNs);
 }
 
 function laneMark(node: string, { kind, atNs, description, count }: LaneMark, endNs: number): Html {
@@ -132,69 +136,24 @@ function describeRole(segment: RoleSegment): string {
  * Draws a node's commit index as a line, using the same scale for all nodes. This makes a
  * partitioned node easy to spot: its line stays flat, then jumps when the node catches up.
  */
-function commitLine(steps: readonly (readonly [number, number])[], endNs: number, maxCommit: number): Content {
+function commitLine(steps: readonly CommitStep[], endNs: number, maxCommit: number): Content {
   if (steps.length === 0 || maxCommit === 0) {
     return null;
   }
+
+  // The line is a staircase in a box of 1000 by 100 units, with the highest index at the top.
   const height = (index: number): string => String(Math.round((1 - index / maxCommit) * 1000) / 10);
   let points = '';
   let previousY = height(0);
-  for (const [atNs, index] of steps) {
+  for (const { atNs, commitIndex } of steps) {
     const x = Math.round((atNs / endNs) * 10_000) / 10;
     points += `${x},${previousY} `;
-    previousY = height(index);
+    previousY = height(commitIndex);
     points += `${x},${previousY} `;
   }
+
   const y = roleHeight + 3;
   return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none"><polyline class="commit" points="${points}1000,${previousY}"/></svg>`;
-}
-
-/**
- * A period in which two nodes considered themselves leader. That is no anomaly by itself: a leader
- * that is cut off does not know of its successor.
- */
-export interface TwoLeaders extends TimeRange {
-  readonly sentence: string;
-}
-
-/**
- * Shorter overlaps are ordinary handovers, or an effect of the nodes' clocks and of the intervals
- * between status requests.
- */
-const minOverlapNs = 300e6;
-
-export function findTwoLeaders({ traces, test }: ReportInput, { endNs }: Timeline): TwoLeaders[] {
-  const terms = [...traces].flatMap(([node, trace]) => {
-    const offsetNs = ownValue(test.traceOffsetsNs, node);
-    if (offsetNs === undefined) {
-      return [];
-    }
-    const silences = silentPeriods(trace, offsetNs, endNs);
-    return roleSegments(trace, offsetNs, endNs)
-      .filter(({ role }) => role === 'leader')
-      .map(({ term, fromNs, toNs }) => ({
-        name: term === null ? node : `${node} (term ${term})`,
-        fromNs,
-        // A node that is down claims nothing.
-        toNs: Math.min(toNs, silences.find((silence) => silence.toNs > fromNs)?.fromNs ?? toNs),
-      }));
-  });
-  terms.sort((a, b) => a.fromNs - b.fromNs);
-  return terms.flatMap((later, index) =>
-    terms.slice(0, index).flatMap((earlier) => {
-      const fromNs = later.fromNs;
-      const toNs = Math.min(earlier.toNs, later.toNs);
-      if (toNs - fromNs < minOverlapNs) {
-        return [];
-      }
-      const period = `from ${formatTime(fromNs)} to ${formatTime(toNs)}`;
-      return {
-        fromNs,
-        toNs,
-        sentence: `${earlier.name} and ${later.name} both considered themselves leader ${period}.`,
-      };
-    }),
-  );
 }
 
 /** Returns warnings about damaged or oversized traces, which leave gaps in their nodes' lanes. */
@@ -213,30 +172,4 @@ export function traceNotes(input: ReportInput): string[] {
     }
   }
   return notes;
-}
-
-export function span(fromNs: number, toNs: number, endNs: number): Html {
-  const from = percent(fromNs, endNs);
-  return html`x="${from}%" width="${Math.max(0.02, Math.round((percent(toNs, endNs) - from) * 1000) / 1000)}%"`;
-}
-
-export function percent(ns: number, endNs: number): number {
-  return Math.round((ns / endNs) * 100_000) / 1000;
-}
-
-/**
- * A label inside a bar. The page's script shows the long text, the short text or nothing, depending
- * on the available space.
- */
-export function label(
-  [long, short]: readonly [string, string],
-  bar: TimeRange,
-  endNs: number,
-  y: number,
-  style = 'plain',
-): Html {
-  const start = percent(bar.fromNs, endNs);
-  const width = percent(bar.toNs - bar.fromNs, endNs);
-  const fits = width * 6 > 7 * long.length;
-  return html`<text class="${style}${!fits && ' hidden'}" x="${start}%" dx="4" y="${y}" data-at="${start}" data-share="${width}" data-long="${long}" data-short="${short}">${long}</text>`;
 }

@@ -1,5 +1,8 @@
+// Computes the data of the throughput and latency charts. A slice is one of the equal intervals
+// into which the run is divided.
+
 import { truncateText } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { quantile } from '../../base/quantile.ts';
 import { indicesOf, nodeOf } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
@@ -49,6 +52,7 @@ export function throughput(pairs: readonly ClientOperation[], timeline: Timeline
     const slice = sliceIndex(completion.time, slices, timeline.endNs);
     counts[outcome][slice] = (counts[outcome][slice] ?? 0) + 1;
   }
+
   const rates = (bucketCounts: readonly number[]): number[] => bucketCounts.map((count) => rounded(count * perSecond));
   return { ok: rates(counts.ok), fail: rates(counts.fail), info: rates(counts.info) };
 }
@@ -63,6 +67,7 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
       bySlice[sliceIndex(time, slices, timeline.endNs)]?.push(pair);
     }
   }
+
   const sorted = bySlice.map((inSlice) => sortedLatencies(inSlice, 'ok'));
   const seriesFor = (q: number): (number | null)[] => {
     return sorted.map((latencies) => {
@@ -105,22 +110,22 @@ function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: Re
   const groups = new Map<string, ClientOperation[]>();
   for (const pair of pairs) {
     const slice = sliceIndex(pair.invocation.time ?? 0, scatterSlices, timeline.endNs);
-    getOrCreate(groups, `${slice} ${pair.outcome}`, () => []).push(pair);
+    addToList(groups, `${slice} ${pair.outcome}`, pair);
   }
+
   const sampled = new Set<ClientOperation>();
   for (const pair of pairs) {
     if (indicesOf(pair).some((index) => cited.has(index))) {
       sampled.add(pair);
     }
   }
+
+  // Each group gets its share of the points, and at least one.
   for (const group of groups.values()) {
     const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
     const count = Math.ceil((ranked.length * maxPoints) / pairs.length);
     for (let i = 0; i < count; i++) {
-      const pair = ranked[Math.floor((i * ranked.length) / count)];
-      if (pair !== undefined) {
-        sampled.add(pair);
-      }
+      sampled.add(ranked[Math.floor((i * ranked.length) / count)]!);
     }
   }
   return [...sampled];

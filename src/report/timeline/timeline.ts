@@ -1,3 +1,6 @@
+// Places a run's faults and anomalies on the time axis that all views of a report share, and builds
+// the links that move the time cursor to them, such as `#at=12.5&from=11&to=14&item=A1`.
+
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
 import type { AnalyzedHistory } from '../input.ts';
@@ -111,6 +114,7 @@ function lastTime({ operations, results }: AnalyzedHistory): number {
   return last > 0 ? last : nsPerSecond;
 }
 
+/** The shortest round interval that divides the run into at most `maxBuckets`. */
 function bucketFor(endNs: number): number {
   const seconds = bucketsS.find((width) => endNs / (width * nsPerSecond) <= maxBuckets);
   if (seconds !== undefined) {
@@ -124,7 +128,8 @@ function bucketFor(endNs: number): number {
 function placeFaults(faults: readonly FaultRecord[], endNs: number): FaultSpan[] {
   const bands: FaultSpan[] = [];
   const rowEnds: number[] = [];
-  for (const [index, fault] of [...faults.entries()].sort(([, a], [, b]) => a.startTime - b.startTime)) {
+  const byStart = [...faults.entries()].sort(([, a], [, b]) => a.startTime - b.startTime);
+  for (const [index, fault] of byStart) {
     const toNs = fault.endTime ?? endNs;
     const freeRow = rowEnds.findIndex((end) => end <= fault.startTime);
     const row = freeRow >= 0 ? freeRow : rowEnds.length;
@@ -155,9 +160,11 @@ function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[]
       if (anomaly === undefined || firstNs === undefined || lastNs === undefined) {
         return [];
       }
+
+      // A finding names the operation that went wrong only for the anomalies of its own kind.
       const { kind, operations: marked = [] } = results.findings[finding] ?? {};
-      const at = anomaly.kind === kind ? marked[rank] : anomaly.operations.at(-1);
-      return [{ id: anomalyId(index), anomaly, firstNs, lastNs, atNs: operations[at ?? -1]?.time ?? firstNs }];
+      const culprit = anomaly.kind === kind ? marked[rank] : anomaly.operations.at(-1);
+      return [{ id: anomalyId(index), anomaly, firstNs, lastNs, atNs: operations[culprit ?? -1]?.time ?? firstNs }];
     }),
   );
 }
@@ -175,6 +182,8 @@ function placeTicks(
       return atNs === undefined ? [] : [{ item, kind: markKind(finding), atNs }];
     }),
   );
+
+  // Ticks in the same slot merge into the first of them.
   const ticks = new Map<number, AnomalyTick>();
   for (const tick of all.sort((a, b) => a.atNs - b.atNs)) {
     const slot = all.length > maxTicks ? Math.floor((tick.atNs / endNs) * maxTicks) : tick.atNs;

@@ -128,7 +128,7 @@ export function withFewerNodes(run: ScriptedRun): readonly ScriptedRun[] {
  * Removes all nodes except `remaining` from a run. Clients of removed nodes are reassigned to the
  * remaining nodes. Faults that affected only removed nodes are dropped.
  */
-function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
+export function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
   // Nodes are numbered without gaps: if n2 and n4 remain, they become n1 and n2.
   const nodes = nodeNames(remaining.length);
   const names = new Map(run.nodes.map((node) => [node, nodes[remaining.indexOf(node)] ?? null]));

@@ -7,7 +7,7 @@ import { type Reseed, simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
-import { eventsOf, isEventStart } from '../../history/events.ts';
+import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import type { SimulationPool } from '../pool.ts';
 
@@ -79,7 +79,7 @@ function shortensRecovery({ options, failure }: TrialTask): boolean {
 function needsFullTimeouts(task: TrialTask, results: Results, history: readonly Operation[]): boolean {
   const { options, failure, skipConfirmation } = task;
   const shortensConvergence = convergenceTimeoutMsOf(options) > shortTimeoutMs;
-  const wait = history.findLast(({ f }) => f === convergenceOpName);
+  const wait = lastEvent(history, 'convergence');
   const timedOutEarly = shortensConvergence && wait !== undefined && wait.value !== 'converged';
   // Replicas that were still catching up prove nothing either way.
   if (timedOutEarly && wait.value === 'progressing') {

@@ -328,6 +328,16 @@ function drawNemeses(
     const forMs = (everyMs * random.pick(toleratesNoFailure ? [5, 10, 30] : [30, 60, 80])) / 100;
     return withNemesisOptions(spec, { every: everyMs / 1000, for: forMs / 1000 });
   });
+  return isSingleFault ? specs : drawTargetedNemeses(random, config, timeLimitMs, specs);
+}
+
+/** In most runs, replaces the random `specs` by nemeses that aim at leaders or at certain steps. */
+function drawTargetedNemeses(
+  random: Random,
+  { system, nodeCount }: SystemConfig,
+  timeLimitMs: number,
+  specs: readonly NemesisSpec[],
+): readonly NemesisSpec[] {
   // Whether faults may deliberately target the leader. This needs at least three nodes and a
   // `status` function to find the leader. The system must also have no `survives` list, which would
   // restrict the faults.
@@ -339,7 +349,7 @@ function drawNemeses(
   const supportsStepTriggers = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
     (part) => part !== undefined,
   );
-  if (isSingleFault || !canTargetLeader || diceRoll > (supportsStepTriggers ? 9 : 4)) {
+  if (!canTargetLeader || diceRoll > (supportsStepTriggers ? 9 : 4)) {
     return specs;
   }
   if (diceRoll === 9) {

@@ -1,0 +1,46 @@
+// The sentences around the sequence diagram, which say how to read it and what it leaves out.
+
+import { formatDuration, formatSeconds, plural } from '../../base/format.ts';
+import type { DiagramData, ShownExplanation } from '../../report/explanation/diagram-data.ts';
+import { type Html, html } from '../../report/html.ts';
+
+export function explanationSummary({ cause, noReturn }: ShownExplanation): Html {
+  const line = noReturn?.timeNs != null && ' The dashed red line across the diagram is this point.';
+  const noCause =
+    cause < 0 && html`<p class="note">No single step is known to have caused this. Read the steps from their end.</p>`;
+  const noReturnNote =
+    noReturn !== null &&
+    html`<p><b>${noReturn.sentence}</b> <span class="note">A continuation replays the run up to a given time, then uses different random delays, elections, client requests and faults.${line}</span></p>`;
+  return html`${noCause}${noReturnNote}`;
+}
+
+export function describeOmitted({ omitted: { messages, others } }: ShownExplanation): string {
+  const parts = [messages > 0 && plural(messages, 'message'), others > 0 && plural(others, 'other step')].filter(
+    Boolean,
+  );
+  return parts.length === 0
+    ? ''
+    : `Not shown: ${parts.join(' and ')} that repeat others or matter less to this anomaly.`;
+}
+
+export function describeSample({ radiusNs: { important, routine }, momentsNs }: DiagramData): string {
+  const moments =
+    momentsNs.at(-1) === 0
+      ? 'the start of the run'
+      : 'a crash, the start or end of a fault, or a sample of the anomalies';
+  const limits = [
+    routine !== null && `routine steps only within ${formatDuration(routine)}`,
+    important !== null && `important steps only within ${formatDuration(important)}`,
+  ].filter(Boolean);
+  return limits.length === 0 ? '' : `This page has ${limits.join(' and ')} of ${moments}.`;
+}
+
+export function describeTraces({ tracedUntilNs }: DiagramData): string {
+  if (tracedUntilNs === 0) {
+    return 'The run has no traces, so the steps come from its history, without the messages between nodes.';
+  }
+  const legend = 'A message’s arrow runs from when it was sent to when it arrived; one that ends in a cross was lost.';
+  return tracedUntilNs === null
+    ? legend
+    : `After ${formatSeconds(tracedUntilNs / 1e9)}, the steps come from the history alone. ${legend}`;
+}

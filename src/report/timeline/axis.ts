@@ -1,0 +1,42 @@
+// SVG parts for drawings along the time axis. Horizontal positions are percentages of the whole
+// run, which ends at `endNs`, so that all drawings line up at any width.
+
+import { type Html, html } from '../html.ts';
+import type { TimeRange } from './lane-segments.ts';
+
+/** The row in which the page's script writes the axis labels. */
+export const axisRow = html`<div class="lane axis-row"><div class="lane-name">seconds</div><svg class="plot axis" height="20" aria-hidden="true"></svg></div>`;
+
+/** The time cursor, which the page's script moves. */
+export const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0" y2="100%"/>`;
+
+/** The `x` and `width` attributes of a bar. Even the shortest bar has some width. */
+export function span(fromNs: number, toNs: number, endNs: number): Html {
+  const from = percent(fromNs, endNs);
+  return html`x="${from}%" width="${Math.max(0.02, Math.round((percent(toNs, endNs) - from) * 1000) / 1000)}%"`;
+}
+
+export function percent(ns: number, endNs: number): number {
+  return Math.round((ns / endNs) * 100_000) / 1000;
+}
+
+interface BarLabel {
+  readonly long: string;
+  readonly short: string;
+  /** The baseline, in pixels. */
+  readonly y: number;
+  /** The CSS class. */
+  readonly style?: string;
+}
+
+/**
+ * A label inside a bar. The page's script shows the long text, the short text or nothing, depending
+ * on the available space.
+ */
+export function label({ long, short, y, style = 'plain' }: BarLabel, bar: TimeRange, endNs: number): Html {
+  const start = percent(bar.fromNs, endNs);
+  const width = percent(bar.toNs - bar.fromNs, endNs);
+  // Until the script has measured it, assume 6 pixels for each percent and 7 for each character.
+  const fits = width * 6 > 7 * long.length;
+  return html`<text class="${style}${!fits && ' hidden'}" x="${start}%" dx="4" y="${y}" data-at="${start}" data-share="${width}" data-long="${long}" data-short="${short}">${long}</text>`;
+}

@@ -1,0 +1,75 @@
+// The two sources of the nodes' lanes: their own traces, and their responses to status requests.
+
+import { addToList } from '../../base/multimap.ts';
+import { resolveFile } from '../../base/real/folder-files.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
+import { readLineBatches } from '../../controller/store/trace-files.ts';
+import type { NodeRole } from '../../history/event-values.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { NodeTrace, RoleChange, TraceGap } from '../../system/node-trace.ts';
+import type { TraceObserver } from '../../system/observer.ts';
+
+/**
+ * Reads the traces in a run's folder, keyed by node. Throws a UsageError if a trace is not a
+ * regular file.
+ */
+export async function readTraces(
+  folder: string,
+  nodes: readonly string[],
+  summarize: NonNullable<TraceObserver['summarize']>,
+  maxBytes?: number,
+): Promise<Map<string, NodeTrace>> {
+  const traces = new Map<string, NodeTrace>();
+  for (const node of nodes) {
+    const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
+    if (path === null) {
+      continue;
+    }
+
+    const summary = summarize(node);
+    for await (const lines of readLineBatches(path, maxBytes)) {
+      if (lines === null) {
+        summary.markTruncated();
+      } else {
+        for (const line of lines) {
+          summary.addLine(line);
+        }
+      }
+    }
+    traces.set(node, summary.finish());
+  }
+  return traces;
+}
+
+/**
+ * Builds a substitute trace for each node from the `node-role` events in the history, which record
+ * the node's responses to status requests. The report uses it to draw the roles of nodes that wrote
+ * no trace. Times are on the run's clock.
+ */
+export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
+  const changesByNode = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
+  for (const { time = 0, value } of eventsOf(operations, 'node-role')) {
+    addToList(changesByNode, value.node, { time, value });
+  }
+
+  const traces = new Map<string, NodeTrace>();
+  for (const [node, changes] of changesByNode) {
+    const roles: RoleChange[] = [];
+    const gaps: TraceGap[] = [];
+    for (const [index, { time, value }] of changes.entries()) {
+      const { role, term } = value;
+      if (role === 'silent') {
+        gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
+      } else if (changes[index - 1]?.value.role !== role || roles.at(-1)?.term !== term) {
+        roles.push({ time, boot: 0, role, term });
+      }
+    }
+
+    const emptyTrace = { lines: 0, malformedLines: 0, truncatedAt: null, boots: [], commits: [], milestones: [] };
+    if (roles.length > 0) {
+      traces.set(node, { node, ...emptyTrace, roles, gaps, sent: 0, received: 0, dropped: 0 });
+    }
+  }
+  return traces;
+}

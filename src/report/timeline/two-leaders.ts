@@ -1,0 +1,59 @@
+import { ownValue } from '../../base/value-checks.ts';
+import { formatTime } from '../format.ts';
+import type { ReportInput } from '../input.ts';
+import { roleSegments, silentPeriods, type TimeRange } from './lane-segments.ts';
+import type { Timeline } from './timeline.ts';
+
+/**
+ * A period in which two nodes considered themselves leader. That is no anomaly by itself: a leader
+ * that is cut off does not know of its successor.
+ */
+export interface TwoLeaders extends TimeRange {
+  readonly sentence: string;
+}
+
+/**
+ * Shorter overlaps are ordinary handovers, or an effect of the nodes' clocks and of the intervals
+ * between status requests.
+ */
+const minOverlapNs = 300e6;
+
+/** A period in which one node considered itself leader. */
+interface Leadership extends TimeRange {
+  /** The node, with its term if that is known. */
+  readonly name: string;
+}
+
+export function findTwoLeaders(input: ReportInput, { endNs }: Timeline): TwoLeaders[] {
+  const leaderships = findLeaderships(input, endNs).sort((a, b) => a.fromNs - b.fromNs);
+  const overlaps: TwoLeaders[] = [];
+  for (const [index, later] of leaderships.entries()) {
+    for (const earlier of leaderships.slice(0, index)) {
+      const { fromNs } = later;
+      const toNs = Math.min(earlier.toNs, later.toNs);
+      if (toNs - fromNs >= minOverlapNs) {
+        const period = `from ${formatTime(fromNs)} to ${formatTime(toNs)}`;
+        const sentence = `${earlier.name} and ${later.name} both considered themselves leader ${period}.`;
+        overlaps.push({ fromNs, toNs, sentence });
+      }
+    }
+  }
+  return overlaps;
+}
+
+function findLeaderships({ traces, test }: ReportInput, endNs: number): Leadership[] {
+  return [...traces].flatMap(([node, trace]) => {
+    const offsetNs = ownValue(test.traceOffsetsNs, node);
+    if (offsetNs === undefined) {
+      return [];
+    }
+
+    const silences = silentPeriods(trace, offsetNs, endNs);
+    const segments = roleSegments(trace, offsetNs, endNs).filter(({ role }) => role === 'leader');
+    return segments.map(({ term, fromNs, toNs }) => {
+      // A node that is down claims nothing.
+      const silentFromNs = silences.find((silence) => silence.toNs > fromNs)?.fromNs ?? toNs;
+      return { name: term === null ? node : `${node} (term ${term})`, fromNs, toNs: Math.min(toNs, silentFromNs) };
+    });
+  });
+}
