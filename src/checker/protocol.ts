@@ -124,13 +124,13 @@ export interface RuleViolation {
   readonly nodes: readonly string[];
   readonly sentence: string;
   /** The index and term of the relevant log entry, if any. */
-  readonly entry?: number;
-  readonly term?: number;
+  readonly entry?: number | undefined;
+  readonly term?: number | undefined;
   /**
    * The time of the step, in nanoseconds since the start of the run. Only set if the violation was
    * found after the run.
    */
-  readonly timeNs?: number;
+  readonly timeNs?: number | undefined;
 }
 
 /** Reports the invariant violations recorded in a history. */

@@ -48,7 +48,7 @@ describe('bad usage exits with 254, and prints the problem and a remedy', () => 
     [['run', '--nemesis', 'partition:shape=ring', '--nodes', '3'], 'at least 4 nodes', '--nodes 5'],
     [['replay', '/no/such/run'], '/no/such/run', 'runs/latest'],
     [['shrink', '/no/such/run'], '/no/such/run', 'runs/latest'],
-    [['shrink', join(storedRuns, 'busy-registers')], 'busy-registers is not invalid', 'raft-chaos list runs'],
+    [['shrink', join(storedRuns, 'busy-registers')], 'busy-registers is valid', 'raft-chaos list runs'],
     [['run', '--sed', '1'], "unknown option '--sed'", '--seed'],
     [['rum'], "unknown command 'rum'", 'run'],
     [['check', '/no/such/history'], 'no file or folder /no/such/history', 'runs/latest'],

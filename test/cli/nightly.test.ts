@@ -6,7 +6,7 @@ import { raftStressNemesis } from '../../src/node/tuning.ts';
 import { runInProcess } from './command-line.ts';
 
 it('accepts a test with the Raft-specific faults', async () => {
-  const planned = await createTestCase({ backend: 'sim', nemesis: raftStressNemesis }, false);
+  const planned = await createTestCase({ backend: 'sim', nemesis: raftStressNemesis }, { hasDocker: false });
   expect(planned).toMatchObject({ backend: 'sim', nemesis: raftStressNemesis, workload: null });
 });
 
@@ -40,7 +40,10 @@ describe('a nightly run of a user-defined system', () => {
   const etcd = join(import.meta.dirname, '../../systems/etcd.ts');
 
   it('uses Docker, even if no engine responds yet', async () => {
-    expect(await createTestCase({ system: etcd }, false)).toMatchObject({ backend: 'docker', system: 'etcd' });
+    expect(await createTestCase({ system: etcd }, { hasDocker: false })).toMatchObject({
+      backend: 'docker',
+      system: 'etcd',
+    });
   });
 
   it('rejects --backend sim', async () => {

@@ -226,7 +226,7 @@ describe('the list of known failures', () => {
   it('round-trips, and malformed files are rejected', () => {
     const path = join(directory, 'failures.json');
     const nightly = nightlyWith([batch('a', 7, [failure('a', 1, 'lost')])]);
-    const { failures } = updateKnownFailures([], nightly, true);
+    const { failures } = updateKnownFailures([], nightly, { isComplete: true });
     writeKnownFailures(path, failures);
     expect(readKnownFailures(path)).toEqual(failures);
     const malformed = 'is not a valid known-failures file';
@@ -369,27 +369,31 @@ describe('triage', () => {
   });
 
   it('retests a known failure, and keeps its earlier rate', () => {
-    const { failures } = updateKnownFailures([], nightlyWith([batch('a', 10, [failure('a', 1, 'lost')])]), true);
+    const { failures } = updateKnownFailures([], nightlyWith([batch('a', 10, [failure('a', 1, 'lost')])]), {
+      isComplete: true,
+    });
     const regression = test('known failure redis: lost, seed 1', { seed: 1 });
     const runs = [failure(regression.name, 1, 'lost')];
     const nightly = triage(metadata, [regression, test('a')], [batch(regression.name, 0, runs), batch('a', 9, [])], []);
     expect(nightly.groups).toHaveLength(1);
-    expect(updateKnownFailures(failures, nightly, true).failures).toEqual(failures);
+    expect(updateKnownFailures(failures, nightly, { isComplete: true }).failures).toEqual(failures);
   });
 
   it('counts a failure as fixed after enough valid runs', () => {
     const nightly = nightlyWith([batch('a', 10, [failure('a', 1, 'lost'), failure('a', 2, 'lost')])]);
-    const { failures } = updateKnownFailures([], nightly, true);
+    const { failures } = updateKnownFailures([], nightly, { isComplete: true });
     expect(failures).toMatchObject([{ test: 'a', command: 'raft-chaos run --seed 1', cleanRuns: 0 }]);
     const needed = failures[0]?.cleanRunsNeeded ?? 0;
     // The lowest likely rate for 2 failures in 12 runs is 4.7 %.
     expect(needed).toBe(96);
     // An interrupted nightly run does not count its runs, because they are counted when it is
     // resumed.
-    expect(updateKnownFailures(failures, nightlyWith([batch('a', needed, [])]), false).failures).toEqual(failures);
-    const better = updateKnownFailures(failures, nightlyWith([batch('a', needed - 1, [])]), true);
+    expect(
+      updateKnownFailures(failures, nightlyWith([batch('a', needed, [])]), { isComplete: false }).failures,
+    ).toEqual(failures);
+    const better = updateKnownFailures(failures, nightlyWith([batch('a', needed - 1, [])]), { isComplete: true });
     expect(better).toMatchObject({ failures: [{ cleanRuns: needed - 1 }], fixed: [] });
-    expect(updateKnownFailures(better.failures, nightlyWith([batch('a', 1, [])]), true)).toMatchObject({
+    expect(updateKnownFailures(better.failures, nightlyWith([batch('a', 1, [])]), { isComplete: true })).toMatchObject({
       failures: [],
       fixed: [{ cleanRuns: needed }],
     });

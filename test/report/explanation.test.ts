@@ -385,7 +385,9 @@ describe('an explanation', () => {
       const event = message('send', 'append-entries', { index: ms });
       builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node: 'n1', boot: 1 } as TraceEvent);
     }
-    expect(builder.finish(false)).toMatchObject([{ text: expect.stringContaining('unless it arrived after 0.900 s') }]);
+    expect(builder.finish({ isComplete: false })).toMatchObject([
+      { text: expect.stringContaining('unless it arrived after 0.900 s') },
+    ]);
   });
 
   it('names the node that answered if another was asked', () => {
@@ -562,7 +564,7 @@ describe('the steps of a whole run', () => {
   });
 
   it('come from the history if there are no traces', async () => {
-    const { explanations, runSteps } = await readDiagram('', lostRun(), false);
+    const { explanations, runSteps } = await readDiagram('', lostRun(), { usesTraces: false });
     expect(explanations[0]?.steps.filter(({ client }) => client === 'response')).not.toEqual([]);
     expect(explanations[0]?.cause).toBeNull();
     const texts = unpacked(runSteps)

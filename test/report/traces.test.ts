@@ -107,10 +107,10 @@ describe('lanes', () => {
 
   it('shows a constant commit index while a node is cut off', () => {
     const steps = commitSteps(...lane('n1'));
-    const before = steps.filter(([at]) => at < 4 * SECOND).at(-1);
-    const after = steps.find(([at]) => at > 4.2 * SECOND);
-    expect((after?.[0] ?? 0) / SECOND).toBeCloseTo(9.3, 0);
-    expect((after?.[1] ?? 0) - (before?.[1] ?? 0)).toBeGreaterThan(300);
+    const before = steps.filter(({ atNs }) => atNs < 4 * SECOND).at(-1);
+    const after = steps.find(({ atNs }) => atNs > 4.2 * SECOND);
+    expect((after?.atNs ?? 0) / SECOND).toBeCloseTo(9.3, 0);
+    expect((after?.commitIndex ?? 0) - (before?.commitIndex ?? 0)).toBeGreaterThan(300);
   });
 
   it('marks snapshots and membership changes, and combines close ones', () => {

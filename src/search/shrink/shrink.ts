@@ -117,7 +117,9 @@ const maxSeeds = 200;
  */
 const suspectRounds = 3;
 
-/** The parts of a run that may serve as the starting run: `fraction` of its last operations. */
+/**
+ * The parts of a run to try as the starting run: a fraction of the operations in its last seconds.
+ */
 const tailSamples = [1 / 64, 1 / 16, 1 / 4, 1].flatMap((fraction) =>
   [2000, 6000, Number.POSITIVE_INFINITY].map((durationMs) => ({ fraction, durationMs })),
 );
