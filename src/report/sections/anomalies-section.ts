@@ -1,29 +1,20 @@
 // The top of an invalid run's report. A finding is a group of anomalies with one probable cause.
 // Each is explained by its best example, and the others are folded away.
 
-import { formatDuration, plural } from '../../base/format.ts';
+import { plural } from '../../base/format.ts';
 import { describeRelated } from '../../checker/findings.ts';
-import { mayHaveEffect } from '../../checker/health/faults.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
-import { faultPeriod, formatTime, isBlank, previewValue } from '../format.ts';
+import { formatTime, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import { clientLanes } from '../timeline/client-lanes.ts';
-import {
-  anomalyId,
-  anomalyLink,
-  type FaultSpan,
-  faultLink,
-  listedAnomalies,
-  momentLink,
-  type Timeline,
-} from '../timeline/timeline.ts';
+import { anomalyId, anomalyLink, listedAnomalies, momentLink, type Timeline } from '../timeline/timeline.ts';
 import type { TwoLeaders } from '../timeline/two-leaders.ts';
 import { citedOperations, indexPairs, type PairLookup } from './cited-operations.ts';
 import { cycleDiagram } from './cycle-diagram.ts';
-import { faultName } from './faults-section.ts';
+import { faultsAt } from './finding-faults.ts';
 
 /** The data needed to describe an anomaly, apart from the anomaly itself. */
 interface AnomalyContext {
@@ -51,7 +42,8 @@ export function findingsSection(
   const entries = results.findings.slice(0, listed.length).map((finding, index) => {
     const [first, ...others] = listed[index] ?? [];
     const cause = explanations[index]?.cause ?? null;
-    return html`<details class="finding" data-kind="${finding.kind}"${index === 0 && html` open`}><summary><h2>${finding.title}</h2> <span class="note">${describeAnomalyKind(finding.kind)}</span></summary>
+    const heading = html`<h2>${finding.title}</h2> <span class="note">${describeAnomalyKind(finding.kind)}</span>`;
+    return html`<details class="finding" data-kind="${finding.kind}"${index === 0 && html` open`}><summary>${heading}</summary>
 ${first !== undefined && example(finding, first, cause, context)}${moreExamples(finding, others, context)}</details>`;
   });
 
@@ -110,55 +102,6 @@ function timeLink(id: string, { timeline }: AnomalyContext): Content {
   return html`<a class="nowrap" href="${anomalyLink(mark, timeline.endNs)}">${id} at ${formatTime(mark.atNs)}</a>`;
 }
 
-const maxLinkedFaults = 12;
-
-/**
- * Names the faults that were active at `atNs`. If there were none, it names the finding's nearby
- * faults, or else the one before, and the next one if it began by `provenNs`, because a later crash
- * can lose an earlier write. The finding's other faults get a link each.
- */
-function faultsAt(
-  atNs: number,
-  provenNs: number,
-  { faults, nearby, precedesFaults }: Finding,
-  { bands, endNs }: Timeline,
-): Html {
-  const isActive = ({ fromNs, toNs }: FaultSpan): boolean => fromNs <= atNs && atNs <= toNs;
-  const effective = bands.filter(({ fault }) => mayHaveEffect(fault));
-  const active = effective.filter(isActive);
-  const before = effective.filter(({ toNs }) => toNs < atNs).sort((a, b) => b.toNs - a.toNs);
-  const after = effective
-    .filter(({ fromNs }) => fromNs > atNs && fromNs <= provenNs)
-    .sort((a, b) => a.fromNs - b.fromNs);
-  const near = nearby?.faults.slice(0, maxLinkedFaults).flatMap((index) => bands[index] ?? []);
-  const named = active.length > 0 ? active : (near ?? [...before.slice(0, 1), ...after.slice(0, 1)]);
-
-  const when = (band: FaultSpan): string => {
-    if (band.toNs < atNs) {
-      return `ended ${formatDuration(atNs - band.toNs)} earlier`;
-    }
-    return band.fromNs > atNs ? `began ${formatDuration(band.fromNs - atNs)} later` : faultPeriod(band.fault);
-  };
-  const others = faults.flatMap((index) => bands[index] ?? []).filter((band) => !named.includes(band));
-  const links = others
-    .slice(0, maxLinkedFaults)
-    .map((band) => html` <a href="${faultLink(band, endNs)}">${band.id}</a>`);
-  const rest = others.length > links.length && ` and ${others.length - links.length} more`;
-
-  const noneActive =
-    active.length === 0 && `None ${bands.some(isActive) ? 'with a proven effect ' : ''}was active at that time.`;
-  const namedLines = named.map(
-    (band) => html`<div>${faultName(band, endNs)} <span class="note nowrap">${when(band)}</span></div>`,
-  );
-  const withoutFault =
-    precedesFaults === true &&
-    html`<div><b>${named.length + others.length > 0 ? 'Also seen' : 'Seen'} without a fault</b>, before the first one began.</div>`;
-  return html`${noneActive}
-${namedLines}
-${others.length > 0 && html`<div class="note">Also seen during or just after${links}${rest}</div>`}
-${withoutFault}`;
-}
-
 /** The other anomalies are folded away, because they have the same cause. */
 function moreExamples(finding: Finding, indices: readonly number[], context: AnomalyContext): Content {
   const entries = indices.flatMap((index) => {
@@ -184,18 +127,17 @@ ${rest > 0 && html`<p class="note">And ${plural(rest, 'further anomaly', 'furthe
 function proof(anomaly: Anomaly, id: string, pairOf: PairLookup): Html {
   const diagram = clientLanes(anomaly, pairOf) ?? cycleDiagram(anomaly, pairOf);
   const cited = citedOperations(anomaly, id, pairOf);
+  const rawDetails = details(anomaly, diagram === null ? [] : detailsInDiagram);
   return html`${diagram ?? cited}
-${diagram !== null && html`<details class="cited"><summary>Cited operations</summary>${cited}</details>`}${details(anomaly, diagram !== null)}`;
+${diagram !== null && html`<details class="cited"><summary>Cited operations</summary>${cited}</details>`}${rawDetails}`;
 }
 
 /**
  * Renders an anomaly's remaining facts in a collapsed section, omitting those already shown in its
  * diagram.
  */
-function details({ details: facts = {} }: Anomaly, hasDiagram: boolean): Content {
-  const extra = Object.entries(facts).filter(
-    ([name, value]) => !isBlank(value) && !(hasDiagram && detailsInDiagram.includes(name)),
-  );
+function details({ details: facts = {} }: Anomaly, alreadyShown: readonly string[]): Content {
+  const extra = Object.entries(facts).filter(([name, value]) => !isBlank(value) && !alreadyShown.includes(name));
   if (extra.length === 0) {
     return null;
   }
