@@ -148,7 +148,7 @@ describe('a run on a machine that was too busy', () => {
       valid: 0,
       invalid: 0,
       wasOverloaded: true,
-      inconclusive: [{ code: 'busy-machine', sentence: 'The machine was overloaded for 32 s during a run.' }],
+      inconclusive: [{ code: 'busy-machine', sentence: expect.stringContaining(' 32 s ') }],
       runs: [{ valid: 'unknown', summary, folder: 'runs/a' }],
     });
   });
@@ -160,10 +160,7 @@ it('warns of what no batch of a test has checked', () => {
     const swarm = { completed: 200, interrupted: false, notValid: [], unknownReason: 'no set was checked', warnings };
     return { ...batch('a', 200, []), ...summarizeBatch(swarm, test('a'), '') };
   });
-  expect(nightlyWith(batches).summary.match(/Warning: [^.]*/g)).toEqual([
-    'Warning: no disk fault took effect (a)',
-    'Warning: no set was checked (a)',
-  ]);
+  expect(nightlyWith(batches).summary.match(/Warning: [^.]*/g)).toMatchSnapshot();
 });
 
 describe('a run that failed to start', () => {
@@ -213,7 +210,7 @@ describe('the folder of a nightly run', () => {
 
   it('can only be used by one process at a time', async () => {
     const unlock = await lockNightly({ folder, manifest });
-    await expect(lockNightly({ folder, manifest })).rejects.toThrow('is in use by another process');
+    await expect(lockNightly({ folder, manifest })).rejects.toMatchObject({ code: 'already-running' });
     unlock();
     (await lockNightly({ folder, manifest }))();
   });
@@ -261,7 +258,7 @@ describe('triage', () => {
     ]);
     expect(groups[0]?.rate).toMatchObject({ test: 'a', failed: 2, runs: 9 });
     expect(groups.map(({ failedRuns }) => failedRuns)).toEqual([3, 1]);
-    expect(summary).toBe('2 failures in 4 of 30 runs. 1 test did not run.');
+    expect(summary).toMatchSnapshot();
   });
 
   it('groups across workloads, and describes a group by its shrunk run', () => {
@@ -336,8 +333,8 @@ describe('triage', () => {
     expect(nightly).toMatchObject({
       valid: 'unknown',
       groups: [],
-      summary: '1 test had no verdict. Timers were late. 1 test did not run.',
     });
+    expect(nightly.summary).toMatchSnapshot();
     expect(nightly.inconclusive).toEqual([{ ...busy, runs: 2, tests: ['b'] }]);
     expect(nightlyWith([batch('a', 3, []), inconclusive, batch('b', 1, [])]).valid).toBe(true);
     expect(nightlyWith([]).valid).toBe('unknown');
@@ -345,18 +342,16 @@ describe('triage', () => {
 
   it('reports the number of tests without a run', () => {
     const { valid, summary, skippedTests } = nightlyWith([batch('a', 1, [])]);
-    expect({ valid, summary }).toEqual({
-      valid: true,
-      summary: 'The only run passed. 2 tests did not run.',
-    });
+    expect(valid).toBe(true);
+    expect(summary).toMatchSnapshot();
     expect(skippedTests).toEqual(['b', 'planted']);
   });
 
   it('reports an interruption', () => {
     const summaryOf = (batches: readonly BatchRecord[]): string =>
       triage({ ...metadata, wasInterrupted: true }, [test('a')], batches, []).summary;
-    expect(summaryOf([batch('a', 3, [])])).toBe('All 3 runs of 1 test passed. The nightly run was interrupted.');
-    expect(summaryOf([])).toBe('No runs were executed. The nightly run was interrupted.');
+    expect(summaryOf([batch('a', 3, [])])).toMatchSnapshot();
+    expect(summaryOf([])).toMatchSnapshot();
     expect(triage({ ...metadata, wasInterrupted: true }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
   });
 

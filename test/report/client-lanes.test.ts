@@ -33,10 +33,6 @@ it('explains a stale read: the old write, the newer write and the read', () => {
       .replaceAll(/\s+/g, ' ')
       .trim(),
   );
-  expect(rows.slice(1, -1)).toEqual([
-    'client 1 on n1 1 write(1) the value that was read',
-    'client 2 on n2 2 write(2) the newer value',
-    'client 3 on n3 3 read() → 2',
-  ]);
-  expect(rows.at(-1)).toMatch(/^client 4 on n4 read\(\) → 1 impossible .* The state after it is 2\./);
+  expect(rows.at(-1)).toMatch(/^client 4 .* impossible/);
+  expect(rows.slice(1)).toMatchSnapshot();
 });

@@ -45,8 +45,7 @@ describe('junit.xml', () => {
     const xml = renderJunit(lostRun());
     expect(elements(xml).filter((name) => name === 'failure')).toHaveLength(2);
     expect(xml).toContain('failures="2"');
-    expect(xml).toContain('A1: The broadcast of &quot;m-');
-    expect(xml).toContain('message="4 of 2,200 acknowledged writes were lost"');
+    expect(xml).toMatchSnapshot();
   });
 
   it('reports unknown as an error', () => {
@@ -70,15 +69,14 @@ describe('summary.md', () => {
     const text = renderSummary(run);
     expect(text).toMatch(/^## ❌ INVALID: broadcast on raft\n\n/);
     expect(text).toContain('seed 42');
-    expect(text).toContain('### 4 of 2,200 acknowledged writes were lost\n\n- **A1**: The broadcast');
-    expect(text).toContain('| F5 | pause | n2 | 24.000 s – 24.400 s | **no effect seen** | No outage was seen. |');
+    expect(text).toMatchSnapshot();
     expect(text).toContain(`\`\`\`sh\n${run.test.command}\n\`\`\``);
     expect(text.length).toBeLessThan(4000);
   });
 
   it('gives the faults and the related anomalies of a finding', () => {
     const text = renderSummary(lostRun());
-    expect(text).toContain('- **Faults then**: F1 \\(partition\\) and F2 \\(kill\\)\n- **Related**: 1 split-brain');
+    expect(text).toMatch(/Faults then.*F1.*F2.*\n.*Related.*1 split-brain/);
   });
 
   it('gives the reasons of inconclusive checkers', () => {

@@ -40,7 +40,7 @@ describe('the report of an invalid run', () => {
   it('does not blame a fault that was not active', () => {
     const faults = run.results.faults.filter(({ startTime }) => startTime > 10e9);
     const start = firstScreen(renderReport(reportInput({ ...run, results: { ...run.results, faults } })));
-    expect(start).toMatch(/None was active at that time.*began [\d.]+ s later/s);
+    expect(start).toMatch(/None was active.*began [\d.]+ s later/s);
   });
 
   it('says if two nodes were leader at the time, unless one of them was down', () => {
@@ -53,8 +53,8 @@ describe('the report of an invalid run', () => {
       firstScreen(
         renderReport(reportInput({ ...run, test }, { traces: new Map([leader('n1', 1, gaps), leader('n2', 5, [])]) })),
       );
-    expect(start([])).toContain('n1 (term 1) and n2 (term 5) both considered themselves leader from 5.000 s');
-    expect(start([{ from: 4e9, to: 20e9, restarted: true }])).not.toContain('both considered');
+    expect(start([])).toMatch(/<dt>Leaders<.*n1 \(term 1\).*n2 \(term 5\).*from 5\.000 s/);
+    expect(start([{ from: 4e9, to: 20e9, restarted: true }])).not.toContain('<dt>Leaders<');
   });
 
   it('shows the proof at once if no cause is known', () => {
@@ -158,7 +158,7 @@ describe('the report of other runs', () => {
   it('reports an unmeasured clock offset', () => {
     const run = validRun();
     const page = renderReport(reportInput({ ...run, test: { ...run.test, traceOffsetsNs: {} } }));
-    expect(page).toContain('its clock offset was not measured');
+    expect(page).toMatch(/class="lane-empty">[^<]*clock offset/);
   });
 });
 

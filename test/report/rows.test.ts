@@ -48,7 +48,7 @@ describe('the output of nodes', () => {
     const texts = dataOf(page, 'logs').rows.flatMap(({ note, cells }) => (note ? [] : cells['text']));
     expect(texts).toEqual(['red', '\ufffd\0', `${'x'.repeat(2000)}… (98,000 more characters)`]);
     expect(page).toContain('nodes/c/stderr.log is a symbolic link');
-    expect(page).toContain('No time was recorded for 3 lines');
+    expect(page).toMatch(/No time [^<]* 3 lines/);
   });
 
   it('gets its times from the Docker engine, also where a line spans frames', async () => {

@@ -31,13 +31,9 @@ function mapOf(value: readonly unknown[]): string {
 it('draws which connections the faults affected, and which they cannot reach', () => {
   const map = mapOf([connection('n1', 'db'), connection('n2', 'db'), connection('n3', 'pay', true)]);
   const titles = [...map.matchAll(/<title>([^<]*)/g)].map(([, title]) => title);
-  expect(titles).toEqual([
-    'n1 to db: F1 partition',
-    'n2 to db: not affected by any fault',
-    'n3 to pay: out of reach of faults',
-    'n2 was hit by kill',
-  ]);
-  expect(map).toContain('aria-label="n1 connects to db; n2 connects to db; n3 connects to pay"');
+  expect(titles).toHaveLength(4);
+  expect(titles).toMatchSnapshot();
+  expect(/aria-label="([^"]*)"/.exec(map)?.[1]).toMatchSnapshot();
 });
 
 it('draws nothing if the run recorded no usable connections', () => {

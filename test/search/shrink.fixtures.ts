@@ -6,7 +6,7 @@ import { readRunHistory } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { minimizeHistory } from '../../src/search/shrink/minimize-history.ts';
 
-export const storedRun = (name: string): string => join(import.meta.dirname, 'stored-runs', name);
+export const storedRun = (name: string): string => join(import.meta.dirname, '../controller/stored-runs', name);
 
 // The other stored failures need most of their writes, because their reads return everything
 // written before.

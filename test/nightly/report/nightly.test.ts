@@ -28,22 +28,14 @@ describe('a nightly run with failures', () => {
   const text = textOf(failingNightly());
 
   it('starts with the verdict, then describes each failure and how to reproduce it', () => {
+    expect(text.slice(0, text.indexOf('All 26 tests')).replaceAll('. ', '.\n')).toMatchSnapshot();
     const inOrder = [
-      'INVALID 2 failures in 1,986 runs',
-      'redis: 3 stale-read anomalies',
-      'had replaced 1.2 s before.',
-      'Cause: n1 responds without a majority Open the report Commands',
-      '7 of 20 runs (95 % confidence interval 18 to 57 %)',
-      '2026-12-16 at commit 3f2a9c01be in 3 of 3 nightly runs since then',
-      'Last nightly run without it 2026-12-15 at commit 9be1f04c7d',
-      'A fix is 99 % certain after 24 clean runs in a row',
-      'raft-chaos run --system redis',
-      'raft-chaos nightly bisect ../robust/20261218/runs/redis-register-3-nodes-partition-docker/',
-      'raft: 3 lost anomalies 2 runs in 1 test new',
-      'Open the shrunk report Original report',
+      'INVALID',
+      'redis: 3 stale-read',
+      'raft: 3 lost',
       'Runs without a verdict',
       'All 26 tests',
-      'The last 31 nightly runs',
+      'last 31',
     ];
     const positions = inOrder.map((part) => text.indexOf(part));
     expect(positions).not.toContain(-1);
@@ -60,7 +52,7 @@ describe('a nightly run with failures', () => {
     expect(xml).toContain('message="redis: 3 stale-read anomalies (13 valid, 7 INVALID)"');
     const summary = renderNightlySummary(failingNightly());
     expect(summary).toMatch(/^## ❌ INVALID: 2 failures/);
-    expect(summary).toContain('- Highest rate: 7 of 20 runs');
+    expect(summary).toMatchSnapshot();
     expect(summary).toContain(`\`\`\`sh\n${failingNightly().groups[0]?.runs[0]?.command}\n\`\`\``);
   });
 });
@@ -69,7 +61,7 @@ describe('a nightly run without failures', () => {
   it('is short, with collapsed tests and no section about failures', () => {
     const page = renderNightlyReport(passingNightly(), [], 'nightly-runs/1');
     expect(page).toContain('✓ valid');
-    expect(page).not.toMatch(/<details[^>]* open|What broke|Runs without a verdict|The last \d+ nightly-runs/);
+    expect(page).not.toMatch(/<details[^>]* open|id="(failures|inconclusive|trends)"/);
     expect(renderNightlySummary(passingNightly()).length).toBeLessThan(400);
     expect(renderNightlyJunit(passingNightly())).toContain('tests="25" failures="0" errors="0"');
   });
@@ -78,11 +70,11 @@ describe('a nightly run without failures', () => {
 describe('a nightly run with only inconclusive tests', () => {
   it('blames no system, and suggests remedies', () => {
     const text = textOf(inconclusiveNightly());
-    expect(text).toContain('72 runs could not be checked.');
-    expect(text).toContain('Free some space, for example with `raft-chaos doctor clean`.');
-    expect(text).not.toContain('What broke');
+    expect(text).toContain('without a verdict 72 runs');
+    expect(text).toContain('`raft-chaos doctor clean`');
+    expect(renderNightlyReport(inconclusiveNightly(), [], '')).not.toContain('id="failures"');
     expect(renderNightlyJunit(inconclusiveNightly())).toContain('tests="24" failures="0" errors="24"');
-    expect(renderNightlySummary(inconclusiveNightly())).toContain('- 12 runs: The image redis:8.4 could not be pulled');
+    expect(renderNightlySummary(inconclusiveNightly())).toMatchSnapshot();
   });
 });
 
