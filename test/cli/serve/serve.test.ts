@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { get } from '../support/get.ts';
+import { get } from '../../support/get.ts';
 import { begin, end, root, server, setUp, valid } from './serve.fixtures.ts';
 
 const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">`;

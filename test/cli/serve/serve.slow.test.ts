@@ -5,8 +5,8 @@ import { dirname } from 'node:path';
 import type { AxeResults } from 'axe-core';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SharedPage } from '../support/browser.ts';
-import { needsChromium } from '../support/needs.ts';
+import { SharedPage } from '../../support/browser.ts';
+import { needsChromium } from '../../support/needs.ts';
 import { begin, end, server, setUp, valid } from './serve.fixtures.ts';
 
 setUp();

@@ -2,11 +2,11 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
-import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
-import { serveRuns } from '../../src/cli/serve/server.ts';
-import { findRuns } from '../../src/controller/store/run-list.ts';
-import { runInProcess } from '../cli/command-line.ts';
-import { failingNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
+import type { LoopbackServer } from '../../../src/base/real/loopback-server.ts';
+import { serveRuns } from '../../../src/cli/serve/server.ts';
+import { findRuns } from '../../../src/controller/store/run-list.ts';
+import { failingNightly, pastNightlyRuns } from '../../nightly/report/fixtures.ts';
+import { runInProcess } from '../command-line.ts';
 
 export let root: string;
 export let server: LoopbackServer;
