@@ -25,7 +25,7 @@ import { checkSystem } from './check-system.ts';
 import { survivesFullRestart } from './default-faults.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
-import { type RunSpec, type SystemSpec } from './run-spec.ts';
+import type { RunSpec, SystemSpec } from './run-spec.ts';
 import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 import { validateSpec } from './validate-spec.ts';
