@@ -25,7 +25,7 @@ import { checkRecovery } from '../../checker/health/recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
-import { isEvent, lastEvent } from '../../history/events.ts';
+import { findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
@@ -53,6 +53,7 @@ export function checkRun(
   // Every output lists the checks in this order, so causes come before their consequences.
   const checkers = {
     ...interruptionCheckers(spec, history),
+    ...malformedEventCheckers(history),
     ...protocolCheckers(spec, history),
     ...correctnessCheckers(spec, workloadOptions),
     ...healthCheckers(spec, history, machine, crashOrigins),
@@ -77,6 +78,16 @@ function interruptionCheckers({ timeLimitMs }: RunSpec, history: readonly Operat
   }
   const reason = `the run was stopped by a signal after ${formatElapsed(stop.time ?? 0)} of ${timeLimitMs / 1000} s`;
   return { run: () => ({ valid: 'unknown', reason, anomalies: [] }) };
+}
+
+/** The other checkers skip an event that they cannot read, so its run is never valid either. */
+function malformedEventCheckers(history: readonly Operation[]): Checkers {
+  const event = findMalformedEvent(history);
+  if (event === undefined) {
+    return {};
+  }
+  const reason = `operation ${event.index} is a malformed ${event.f} event; check the original history, with the version of raft-chaos that recorded it`;
+  return { events: () => ({ valid: 'unknown', reason, anomalies: [] }) };
 }
 
 /** Raft's invariants, if the run saw the nodes' states, traces or status. */
