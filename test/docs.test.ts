@@ -8,6 +8,7 @@ import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
 import { protocolRules } from '../src/checker/protocol.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
+import { machineLoad } from '../src/history/event-values.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
 import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
@@ -43,6 +44,7 @@ const statusFields = fieldsOf('node/program/client-api.ts', 'StatusResponse');
 const [, effects = ''] = sourceOf('raft/protocol/events.ts').split('export type Effect =');
 const traceFields = captured(sourceOf('raft-rules/trace.ts'), /readonly (\w+)\??:/g);
 const historyFields = matchSources('history', /const \{ (.*) \} = fields;/g).flatMap((fields) => fields.split(', '));
+const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const plantedFile = join(root, 'scripts/mutants/planted.mjs');
 const variables = matchSources('cluster', /environment\['(\w+)'\]/g);
 const raftErrors = [
@@ -54,9 +56,11 @@ const raftErrors = [
 const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, readonly string[]]>>>> = {
   'ARCHITECTURE.md': {
     'source folders': [(page) => captured(page, /^src\/(\w+)\/ /gm), foldersIn('src')],
+    dependencies: [table('| dependency |'), Object.keys(manifest.dependencies)],
+    'development dependencies': [table('| for development |'), Object.keys(manifest.devDependencies)],
   },
   'docs/guides/running.md': {
-    delays: [table('| field |'), fieldsOf('checker/health/machine.ts', 'MachineLoadValue')],
+    delays: [table('| field |'), Object.keys(machineLoad.entries)],
   },
   'docs/concepts/checkers.md': {
     models: [table('| model |'), models.flatMap(({ name, aliases = [] }) => [name, ...aliases])],
