@@ -168,8 +168,9 @@ describe('language', () => {
   });
 
   it('wraps comments at 100 columns', () => {
-    // A directive for the linter must stay on one line.
-    const isTooLong = (line: string) => line.length > 100 && /^\s*(\/[/*]|\* )(?! biome-ignore)/.test(line);
+    // A directive for the linter must stay on one line, and a placeholder marks generated code.
+    const comment = /^\s*(\/[/*]|\* )(?! biome-ignore|.*\$\{)/;
+    const isTooLong = (line: string) => line.length > 100 && comment.test(line);
     const places = files.flatMap((file) =>
       pageAt(`src/${file}`)
         .split('\n')

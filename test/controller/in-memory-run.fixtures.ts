@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { isProtocolRule } from '../../src/checker/protocol.ts';
 import { type SimulatedRun, simulateRun } from '../../src/controller/simulation.ts';
-import { plantedBugs } from '../../src/node/program/bugs.ts';
+import type { plantedBugs } from '../../src/node/program/bugs.ts';
 import { scaled } from '../support/scale.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 

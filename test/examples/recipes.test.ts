@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { Recipes, sources } from './recipes.fixtures.ts';
+import { type Recipes, sources } from './recipes.fixtures.ts';
 
 let recipes: Recipes | null = null;
 afterEach(async () => {

@@ -3,7 +3,7 @@ import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { raftModel } from '../../src/model/raft/raft-model.ts';
 import { defaultScope, type RaftScope } from '../../src/model/raft/scope.ts';
 import { outcomeOf, type PropertyOutcome, type SearchResult } from '../../src/model/search.ts';
-import { mutants } from './mutants/mutants.ts';
+import type { mutants } from './mutants/mutants.ts';
 import { membersOf } from './mutants/planting.ts';
 import { replayOnDrivers } from './replay/replay.ts';
 

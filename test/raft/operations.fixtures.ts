@@ -1,4 +1,4 @@
-import { Raft, type RaftConfig } from '../../src/raft/index.ts';
+import type { Raft, RaftConfig } from '../../src/raft/index.ts';
 import { configs, started } from './rafts.ts';
 
 /** A cluster of n1, n2 and so on, with n1 as its leader. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Raft, RaftError } from '../../src/raft/index.ts';
+import { type Raft, RaftError } from '../../src/raft/index.ts';
 import { led } from './operations.fixtures.ts';
 import { bytes, eventually } from './rafts.ts';
 

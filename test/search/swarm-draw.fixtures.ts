@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { plantedBugs } from '../../src/node/program/bugs.ts';
+import type { plantedBugs } from '../../src/node/program/bugs.ts';
 import { drawnSpecOf, nemesesIn } from '../support/spec.ts';
 
 export const seeds = Array.from({ length: 300 }, (_, seed) => seed);

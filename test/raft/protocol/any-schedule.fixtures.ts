@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Step } from '../../../src/raft/protocol/events.ts';
-import { mutants } from './mutants.ts';
+import type { mutants } from './mutants.ts';
 import { Player, type Schedule, schedules } from './schedules.ts';
 
 /** The cluster's invariants throw at once where they are broken. */

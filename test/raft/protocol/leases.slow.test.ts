@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ProtocolCluster } from './cluster.ts';
+import type { ProtocolCluster } from './cluster.ts';
 import { leasing } from './leases.fixtures.ts';
 import { five } from './scenes.ts';
 
