@@ -8,15 +8,13 @@
 // The file that makes a copy usable is written last: the manifest of a backup, or the boot record
 // of a node. So an interrupted copy is never taken for a complete one.
 
-import { resolve } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';
 import { type Clock, sleep, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import { seededRandom } from '../base/random.ts';
-import { realClock } from '../base/real/clock.ts';
-import { realDisk } from '../base/real/disk.ts';
 import { checkKeys, checkName, parseAddressOption } from './config-validation.ts';
+import { createEnvironment } from './environment.ts';
 import { toVoters } from './member.ts';
 import type { Write } from './protocol/events.ts';
 import type { Configuration, Entry, NodeId, SnapshotMeta } from './protocol/messages.ts';
@@ -221,8 +219,9 @@ interface CopiedState {
 }
 
 function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryDeps | null) {
-  const { clock, disk } = ports ?? { clock: realClock(), disk: realDisk('/') };
-  const directory = (name: string) => new Directory(clock, disk, ports === null ? resolve(name) : name);
+  const environment = ports === null ? createEnvironment(null, null) : { ports, resolvePath: (name: string) => name };
+  const { clock, disk } = environment.ports;
+  const directory = (name: string) => new Directory(clock, disk, environment.resolvePath(name));
   return { clock, disk, from: directory(from), to: directory(path) };
 }
 
