@@ -29,10 +29,11 @@ export function parseNodeOptions(text = ''): Preloads & { readonly unsupported: 
     // A module follows its flag as `--require=x`, or as `--require x`.
     const [, flag, inlineValue] = /^(-r|--require|--import|--loader)(?:=(.+))?$/.exec(word) ?? [];
     const specifier = flag && (inlineValue ?? words.shift());
+    if (specifier !== undefined && builtInLoader.test(specifier)) {
+      continue;
+    }
     if (specifier === undefined) {
       unsupported.push(word);
-    } else if (builtInLoader.test(specifier)) {
-      continue;
     } else if (flag === '--loader') {
       unsupported.push(flag, specifier);
     } else if (flag === '--import') {
