@@ -2,7 +2,7 @@ import { basename, join } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
-import { type Results } from '../../checker/verdict.ts';
+import type { Results } from '../../checker/verdict.ts';
 import {
   makeDirectories,
   runFiles,
