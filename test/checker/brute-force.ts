@@ -166,7 +166,8 @@ export function bruteForce(history: readonly Operation[]): Expected {
     }
   }
   const unknown = acks.length === 0 || reads.length === 0 || unchecked > 0;
-  const valid = found.length > 0 || reordered.size > 0 ? false : unknown ? 'unknown' : true;
+  const withoutAnomalies = unknown ? 'unknown' : true;
+  const valid = found.length > 0 || reordered.size > 0 ? false : withoutAnomalies;
   return { valid, found: found.sort(), reordered };
 }
 

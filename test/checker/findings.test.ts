@@ -172,7 +172,12 @@ describe('outages', () => {
   });
 
   it('do not include a slow start, a pause of the clients or a quick failover', () => {
-    const outcomeAt = (at: number) => (at < 2 || (at >= 12 && at < 12.3) ? 'fail' : at > 5 && at < 9 ? null : 'ok');
+    const outcomeAt = (at: number) => {
+      if (at < 2 || (at >= 12 && at < 12.3)) {
+        return 'fail';
+      }
+      return at > 5 && at < 9 ? null : 'ok';
+    };
     const results = resultsOf(outcomeAt, ...fault('kill', 12, 14, ['n1']));
     expect(results.outages).toEqual([]);
     expect(describeImpact(results, 0)).toMatchSnapshot();

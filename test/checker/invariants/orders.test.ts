@@ -84,12 +84,13 @@ describe('long-fork', () => {
     };
     const correct = randomHistory(choices, store, 60);
     expect(checkLongFork(correct).anomalies.filter(({ kind }) => kind === 'long-fork')).toEqual([]);
+    const flipped = (seen: unknown) => (seen === null ? 1 : null);
     const history = mutated(correct, choices, ({ f, value }) =>
       f === 'read'
         ? (value as [string, string, unknown][]).map(([name, key, seen]) => [
             name,
             key,
-            choices.below(3) === 0 ? (seen === null ? 1 : null) : seen,
+            choices.below(3) === 0 ? flipped(seen) : seen,
           ])
         : value,
     );

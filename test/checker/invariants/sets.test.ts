@@ -187,7 +187,8 @@ describe('set-full', () => {
       neverRead: count('never-read'),
     });
     const isBad = kindsOf(result).length > 0;
-    expect(result.valid).toBe(isBad ? false : count('stable') + count('stale') > 0 ? true : 'unknown');
+    const withoutAnomalies = count('stable') + count('stale') > 0 ? true : 'unknown';
+    expect(result.valid).toBe(isBad ? false : withoutAnomalies);
   });
 
   checkRandomly('finds nothing in what a correct set did', 1000, (choices) => {

@@ -205,7 +205,7 @@ function queue(unique: boolean): Kind {
       return { state: values.slice(1), value: values[0] };
     },
     corrupt: (random, f, value) => {
-      if (f === insert) {
+      if (f === 'enqueue') {
         return value;
       }
       return random.pick([null, undefined, 1, unique ? 8 : 2, unique ? 15 : 0]);
