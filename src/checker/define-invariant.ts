@@ -2,8 +2,7 @@ import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { foundText, isRecord, isText } from '../base/value-checks.ts';
 import { clientPairs, indicesOf, type Operation, type Pair } from '../history/operation.ts';
-import type { Anomaly } from './verdict.ts';
-import { type CheckerResult } from './verdict.ts';
+import type { Anomaly, CheckerResult } from './verdict.ts';
 
 /** A client call, with everything known about it. */
 export interface ClientCall {

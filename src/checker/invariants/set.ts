@@ -3,7 +3,7 @@
 
 import type { Operation, Pair } from '../../history/operation.ts';
 import { sortedIndices } from '../verdict.ts';
-import { type Vocabulary } from '../vocabulary.ts';
+import type { Vocabulary } from '../vocabulary.ts';
 import {
   displayValue,
   filterCalls,

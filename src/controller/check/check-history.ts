@@ -2,7 +2,7 @@ import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import { analyzeHistory, analyzeStream } from '../../checker/analyze.ts';
 import { describeValueOrigin, dropPreexistingValues } from '../../checker/partial.ts';
-import { type Results } from '../../checker/verdict.ts';
+import type { Results } from '../../checker/verdict.ts';
 import { UnknownOperationError } from '../../checker/vocabulary.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { CheckerOptions } from './checker-options.ts';

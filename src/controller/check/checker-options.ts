@@ -1,9 +1,9 @@
 import type { RegisterOptions } from '../../checker/elle/check.ts';
-import { type LogPattern, type NodeLog } from '../../checker/health/log-patterns.ts';
-import { type InvariantOptions } from '../../checker/invariants/registry.ts';
+import type { LogPattern, NodeLog } from '../../checker/health/log-patterns.ts';
+import type { InvariantOptions } from '../../checker/invariants/registry.ts';
 import { defaultSemantics, type Semantics } from '../../checker/linearizability/model.ts';
 import type { HistoryFormat } from '../../history/formats/format.ts';
-import { type ResourceLimits } from './search-limits.ts';
+import type { ResourceLimits } from './search-limits.ts';
 
 /** Options for checking a history. Missing ones are inferred from the history or its format. */
 export interface CheckerOptions

@@ -3,7 +3,7 @@
 import { UsageError } from '../../base/errors.ts';
 import { invariants } from '../../checker/invariants/registry.ts';
 import { acceptsHistory, models } from '../../checker/linearizability/check.ts';
-import { type SequentialModel } from '../../checker/linearizability/model.ts';
+import type { SequentialModel } from '../../checker/linearizability/model.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { renamingHint } from '../../checker/vocabulary.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';

@@ -9,7 +9,7 @@ import { type Checker, independently } from '../../checker/compose.ts';
 import { checkLogs } from '../../checker/health/log-patterns.ts';
 import { invariants } from '../../checker/invariants/registry.ts';
 import { checkLinearizability, getModel, models } from '../../checker/linearizability/check.ts';
-import { type SequentialModel } from '../../checker/linearizability/model.ts';
+import type { SequentialModel } from '../../checker/linearizability/model.ts';
 import { totalOrderVocabulary } from '../../checker/total-order/observations.ts';
 import { checkTotalOrder } from '../../checker/total-order.ts';
 import { type CheckerOptions, type OptionName, optionFlags, semanticsOf } from './checker-options.ts';

@@ -1,5 +1,5 @@
 import { ChaosError, UsageError } from '../../base/errors.ts';
-import { type Checker } from '../../checker/compose.ts';
+import type { Checker } from '../../checker/compose.ts';
 import type { CheckerContext, Workload } from '../../workload/workload.ts';
 import type { SystemSpec } from '../spec/run-spec.ts';
 import { createBudget, type ResourceLimits } from './search-limits.ts';
