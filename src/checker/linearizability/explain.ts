@@ -5,7 +5,7 @@
 // among all calls on the object (`witness.ids[index]`). Users see only its *operation index*, the
 // position in the history.
 
-import { plural } from '../../base/format.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import {
   indicesOf,
   nodeOf,
@@ -133,7 +133,7 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
     .sort();
   const describeAt = (index: number): string => describeCall(part, part.problem, index, index);
   const time = ends[explained];
-  const progress = `the first ${plural(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
+  const progress = `the first ${plural(explained, 'operation')}${formatKeySuffix(part)} of ${formatCount(ends.length)} are linearizable`;
   if (time === undefined) {
     return progress;
   }
