@@ -144,7 +144,7 @@ it('recommends a simulation only for a system that can be simulated', async () =
     const definitions = { system: system.definition };
     const cluster = await createCluster(options, definitions, 'run', () => {});
     try {
-      return requireInjectable({ options, definitions, cluster, record: () => {} });
+      return requireInjectable({ options, definitions, cluster });
     } catch (error) {
       return (error as ChaosError).remedy;
     }

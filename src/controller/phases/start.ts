@@ -17,7 +17,12 @@ import type { Run } from '../run-state.ts';
 import { requireWorkingClients } from './recovery.ts';
 import { electionTimesOut, measureClockOffsets, noLeaderError } from './startup-checks.ts';
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
-export function requireInjectable({ options, scriptedFaults, cluster, definitions }: RunContext): void {
+export function requireInjectable({
+  options,
+  scriptedFaults,
+  cluster,
+  definitions,
+}: Pick<RunContext, 'options' | 'scriptedFaults' | 'cluster' | 'definitions'>): void {
   const faults = scriptedFaults ?? options.script?.faults;
   const specs = faults?.map(({ nemesis }) => nemesisSpec(nemesis)) ?? options.nemeses;
   const unsupported = specs.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
