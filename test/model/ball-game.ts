@@ -96,8 +96,7 @@ function viewState({ passes, holder, to, down }: BallState, names: readonly stri
   return {
     nodes: names.map((name, at) => ({
       name,
-      status: down && at === 0 ? 'down' : holder === at ? 'holds' : 'waits',
-      tone: down && at === 0 ? 'down' : holder === at ? 'active' : 'plain',
+      ...statusOf({ isDown: down && at === 0, hasBall: holder === at }),
       fields: [{ name: 'passes', value: String(passes) }],
       timers: [],
       log: Array.from({ length: passes }, (_, pass) => ({
@@ -111,4 +110,11 @@ function viewState({ passes, holder, to, down }: BallState, names: readonly stri
     messages: to === null ? [] : [{ from: 1 - to, to, label: 'ball', count: 1 }],
     notes: [`${passes} passes ${hostile}`],
   };
+}
+
+function statusOf({ isDown, hasBall }: { readonly isDown: boolean; readonly hasBall: boolean }) {
+  if (isDown) {
+    return { status: 'down', tone: 'down' } as const;
+  }
+  return hasBall ? ({ status: 'holds', tone: 'active' } as const) : ({ status: 'waits', tone: 'plain' } as const);
 }

@@ -77,7 +77,7 @@ function byReceiver(a: unknown, b: unknown): number {
   const [first, second] = [a, b] as [Held, Held];
   const to = first.to ?? '';
   const other = second.to ?? '';
-  return first.afterWrite - second.afterWrite || (to < other ? -1 : to > other ? 1 : 0);
+  return first.afterWrite - second.afterWrite || to.localeCompare(other, 'en');
 }
 
 interface Held {

@@ -241,7 +241,8 @@ function byStatement(level: Statements): Axioms {
       if (found !== null) {
         read.set(key, found.length);
       }
-      const dependencies = f === 'append' ? (dependsOnOverwritten ? list : []) : list.slice(0, found?.length ?? 0);
+      const overwritten = dependsOnOverwritten ? list : [];
+      const dependencies = f === 'append' ? overwritten : list.slice(0, found?.length ?? 0);
       for (const writer of writersOf(dependencies)) {
         seen.add(writer);
         if (isTransitive) {

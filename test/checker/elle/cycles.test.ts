@@ -133,11 +133,15 @@ function shortestByKind(edges: readonly CycleStep[], count: number): Map<string,
 }
 
 function nameOf(path: readonly Kind[]): string | null {
-  const scope = path.includes('realtime') ? '-realtime' : path.includes('process') ? '-process' : '';
+  const timeEdge = (['realtime', 'process'] as const).find((kind) => path.includes(kind));
+  const scope = timeEdge === undefined ? '' : `-${timeEdge}`;
   const antis = path.filter((kind) => kind === 'rw').length;
   const isAdjacent = path.some((kind, i) => kind === 'rw' && path.at(i - 1) === 'rw');
-  if (antis > 0) {
-    return `${antis === 1 ? 'G-single' : isAdjacent ? 'G2-item' : 'G-nonadjacent'}${scope}`;
+  if (antis === 1) {
+    return `G-single${scope}`;
+  }
+  if (antis > 1) {
+    return `${isAdjacent ? 'G2-item' : 'G-nonadjacent'}${scope}`;
   }
   if (path.includes('wr')) {
     return `G1c${scope}`;

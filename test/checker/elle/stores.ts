@@ -129,7 +129,8 @@ export class SimulatedStore {
     const name = key as string;
     const isolated = this.#isolation === 'serializable' || this.#isolation.endsWith('snapshot');
     const isStale = this.#isolation === 'stale reads' && f === 'r';
-    const shared = isStale ? this.#earlier(choices.below(4)) : isolated ? base : this.#now;
+    const visible = isolated ? base : this.#now;
+    const shared = isStale ? this.#earlier(choices.below(4)) : visible;
     const current = written.get(name) ?? shared.get(name) ?? null;
     if (f === 'r') {
       done.push(['r', key, current]);

@@ -42,7 +42,8 @@ function isOfKind(kind: string, edges: readonly Edge[]): boolean {
   const kinds = edges.map((edge) => edge.kind);
   const count = (name: string): number => kinds.filter((item) => item === name).length;
   const [, name, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
-  if ((count('realtime') > 0 ? 'realtime' : count('process') > 0 ? 'process' : '') !== scope) {
+  const timeEdge = (['realtime', 'process'] as const).find((edge) => count(edge) > 0) ?? '';
+  if (timeEdge !== scope) {
     return false;
   }
   const isAdjacent = kinds.some((item, i) => item === 'rw' && kinds.at(i - 1) === 'rw');

@@ -62,9 +62,12 @@ export function linearizableByPlainSearch<State>(events: readonly Event<State>[]
 
 /** Serializes a state. Some states hold Maps and bigints, which JSON does not support. */
 function stateKey(state: unknown): string {
-  return JSON.stringify(state, (_, part) =>
-    part instanceof Map ? [...part].sort() : typeof part === 'bigint' ? `${part}n` : part,
-  );
+  return JSON.stringify(state, (_, part) => {
+    if (part instanceof Map) {
+      return [...part].sort();
+    }
+    return typeof part === 'bigint' ? `${part}n` : part;
+  });
 }
 
 /** Converts a problem's calls to events, using the problem's model. */
@@ -124,7 +127,8 @@ const transitions: Readonly<Record<string, Transition>> = {
     if (f === 'read') {
       return output === state ? [state] : [];
     }
-    const sum = (state as number) + (f === 'add' ? (input as number) : f === 'increment' ? 1 : -1);
+    const unit = f === 'increment' ? 1 : -1;
+    const sum = (state as number) + (f === 'add' ? (input as number) : unit);
     return f === 'decrement' && typeof output === 'number' && output !== sum ? [] : [sum];
   },
   set: (f, input, output, state) => {

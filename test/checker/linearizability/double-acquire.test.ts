@@ -28,7 +28,8 @@ function randomLock(random: Random, isNamed: boolean): Operation[] {
       client.underWay = '';
     }
     const isUnknown = pending === 'release' && random.integer(0, 5) === 0;
-    const type = pending === '' ? 'invoke' : isUnknown ? 'info' : 'ok';
+    const outcome = isUnknown ? 'info' : 'ok';
+    const type = pending === '' ? 'invoke' : outcome;
     record({ process, type, f: pending || client.underWay, value: isNamed ? `owner-${client.owner}` : null });
     if (isUnknown) {
       client.process += clients.length;

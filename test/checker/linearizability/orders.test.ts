@@ -15,7 +15,7 @@ interface Action {
 
 /** The minimal model that the order enumeration needs. */
 const register = {
-  step: (state: number, { f, value }: Action) => (f === 'write' ? [value] : value === state ? [state] : []),
+  step: (state: number, { f, value }: Action) => (f === 'write' || value === state ? [value] : []),
   stateKey: String,
 } as unknown as SequentialModel<number, Action>;
 

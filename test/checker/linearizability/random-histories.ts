@@ -62,7 +62,12 @@ const kinds: Readonly<Record<string, Kind>> = {
       const [from, to] = value as [unknown, unknown];
       return from === state ? { state: to, value } : null;
     },
-    corrupt: (random, f, value) => (f === 'read' ? (random.integer(0, 3) === 0 ? null : small(random)) : value),
+    corrupt: (random, f, value) => {
+      if (f !== 'read') {
+        return value;
+      }
+      return random.integer(0, 3) === 0 ? null : small(random);
+    },
   },
   'kv-append': {
     initial: '',

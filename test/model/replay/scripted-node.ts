@@ -183,7 +183,8 @@ export class ScriptedNode {
       wallMs: () => 0,
       setTimer: (delayMs, fire): Timer => {
         const isElection = delayMs >= delaysMs.election && delayMs < delaysMs.voteResend;
-        const name = isElection ? 'election' : delayMs === delaysMs.heartbeat ? 'heartbeat' : null;
+        const otherName = delayMs === delaysMs.heartbeat ? 'heartbeat' : null;
+        const name = isElection ? 'election' : otherName;
         if (name !== null) {
           this.#timers.set(name, fire);
         }

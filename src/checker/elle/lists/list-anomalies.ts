@@ -144,7 +144,9 @@ class ListScan {
         continue;
       }
       if (writes[mop] === 1) {
-        hasFutureRead ||= this.#reportIfReadEarlier(mop);
+        if (!hasFutureRead) {
+          hasFutureRead = this.#reportIfReadEarlier(mop);
+        }
         const read = updates.addWrite(mop, this.#previous);
         if (read !== none) {
           this.#checkUpdate(read, mop);
