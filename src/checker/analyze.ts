@@ -78,31 +78,31 @@ function buildResults(
   // Require a minimum number of successful operations, unless the `progress` checker ran, which
   // enforces that minimum itself.
   const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
-  const allResults = { ...checked, guards: sanityResult };
-  const valid = mergeValidity(Object.values(allResults).map((result) => result.valid));
+  const plainResults = { ...checked, guards: sanityResult };
+  const valid = mergeValidity(Object.values(plainResults).map((result) => result.valid));
 
-  const results = Object.fromEntries(
-    Object.entries(allResults).map(([name, result]) => [name, withRefusals(result, overview)]),
+  const annotatedResults = Object.fromEntries(
+    Object.entries(plainResults).map(([name, result]) => [name, withRefusals(result, overview)]),
   );
-  const anomalies = sortRootCausesFirst(Object.values(results).flatMap((result) => result.anomalies));
+  const anomalies = sortRootCausesFirst(Object.values(annotatedResults).flatMap((result) => result.anomalies));
   const all = new AnomalyCollector();
-  for (const result of Object.values(allResults)) {
+  for (const result of Object.values(plainResults)) {
     all.addAll(result);
   }
   const findings = groupFindings(anomalies, all, faults, overview);
 
   // The summary shortens its example before it adds the refusal, so it needs the original
   // sentences.
-  const plainAnomalies = sortRootCausesFirst(Object.values(allResults).flatMap((result) => result.anomalies));
+  const plainAnomalies = sortRootCausesFirst(Object.values(plainResults).flatMap((result) => result.anomalies));
   const summary =
     valid === false && findings.length > 0
       ? summarizeFindings(findings, plainAnomalies, overview)
-      : summarizeReasons(allResults, valid, overview, machine);
+      : summarizeReasons(plainResults, valid, overview, machine);
 
   return {
     valid,
     summary,
-    checkers: results,
+    checkers: annotatedResults,
     anomalies,
     findings,
     faults,
@@ -117,7 +117,8 @@ function buildResults(
 /**
  * Appends the client's error to each anomaly that involves an operation reported as refused. The
  * checkers assume that a refused operation had no effect. If the client misclassified the error,
- * the anomaly may be a bug in the client rather than in the system under test.
+ * the anomaly may be a bug in the client rather than in the system under test. Also drops `marks`,
+ * which `results.json` has in its findings only.
  */
 function withRefusals({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
@@ -152,7 +153,10 @@ function describeRefusal({ operations }: Anomaly, { refusals }: Overview): strin
  * listed before protocol rules.
  */
 function validReasons({ protocol, ...others }: Readonly<Record<string, CheckerResult>>): readonly string[] {
-  const inOrder = [...Object.values(others), ...(protocol === undefined ? [] : [protocol])];
+  const inOrder = Object.values(others);
+  if (protocol !== undefined) {
+    inOrder.push(protocol);
+  }
   return inOrder.map(({ reason }) => asSentence(reason));
 }
 
@@ -168,7 +172,9 @@ function summarizeReasons(
   const reasons = Object.entries(results).flatMap(([name, result]) =>
     result.valid === valid ? [`${name}: ${result.reason}`] : [],
   );
-  return [asSentence(overview.emptyReason() ?? reasons.join('; ')), machine?.describe() ?? ''].join(' ').trim();
+  const explanation = asSentence(overview.emptyReason() ?? reasons.join('; '));
+  const machineNote = machine?.describe() ?? '';
+  return `${explanation} ${machineNote}`.trim();
 }
 
 /**
@@ -179,12 +185,15 @@ function summarizeFindings(findings: readonly Finding[], anomalies: readonly Ano
   const examples = first.anomalies.flatMap((index) => anomalies[index] ?? []);
   const cause = examples.find(({ kind }) => isProtocolRule(kind));
   const example = cause ?? examples[0];
-  const parts = [
-    asSentence(first.title),
-    cause?.sentence ?? firstSentence(example?.sentence ?? ''),
-    example === undefined ? '' : describeRefusal(example, overview),
-    others.length === 0 ? '' : `Also: ${others.map(({ title }) => title.replace(/^The/, 'the')).join('; ')}.`,
-  ];
+
+  const parts = [asSentence(first.title)];
+  if (example !== undefined) {
+    parts.push(cause?.sentence ?? firstSentence(example.sentence), describeRefusal(example, overview));
+  }
+  if (others.length > 0) {
+    const titles = others.map(({ title }) => title.replace(/^The/, 'the'));
+    parts.push(`Also: ${titles.join('; ')}.`);
+  }
   return parts.filter((part) => part !== '').join(' ');
 }
 
@@ -193,7 +202,8 @@ function summarizeFindings(findings: readonly Finding[], anomalies: readonly Ano
  * has the full description.
  */
 function firstSentence(sentences: string): string {
-  return sentences.split(/(?<=\.) (?=[A-Z])/)[0] ?? '';
+  const spaceBetweenSentences = /(?<=\.) (?=[A-Z])/;
+  return sentences.split(spaceBetweenSentences)[0]!;
 }
 
 /**
@@ -250,5 +260,6 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
  * record that a fault was injected.
  */
 function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): boolean {
-  return 'fault' in recordOf(nemesis.get(operations[0] ?? 0)?.value);
+  const injection = nemesis.get(operations[0] ?? 0);
+  return 'fault' in recordOf(injection?.value);
 }

@@ -29,9 +29,10 @@ function mergeResults(parts: readonly (readonly [name: string, CheckerResult])[]
   for (const [, part] of parts) {
     findings.addAll(part);
   }
+  const reasons = decidingParts.map(([name, part]) => `${name}: ${part.reason}`).join('; ');
   return {
     valid,
-    reason: decidingParts.map(([name, part]) => `${name}: ${part.reason}`).join('; ') || 'there was nothing to check',
+    reason: reasons || 'there was nothing to check',
     ...findings.result(),
     stats: { parts: Object.fromEntries(parts.map(([name, part]) => [name, withoutAnomalies(part)])) },
   };
@@ -71,6 +72,7 @@ export function checkSafely(check: () => CheckerResult): CheckerResult {
  */
 function errorLocation(thrown: unknown): string {
   const stack = thrown instanceof Error ? (thrown.stack ?? '') : '';
+  // The first frame such as `    at run (/src/once.ts:31:20)`, without its function and directory.
   const location = /^ +at .*?([^\s/\\()]+:\d+:\d+)\)?$/m.exec(stack)?.[1];
   return location === undefined ? '' : ` at ${location}`;
 }
@@ -165,16 +167,22 @@ const verdictPhrases = { true: 'are valid', false: 'are invalid', unknown: 'coul
 function describeKeys(all: readonly KeyResult[], valid: Validity): string {
   const matching = all.filter(({ result }) => result.valid === valid);
   // Quote the key that converged last, because the history has converged only once that key has.
-  const { key, result } = matching.toSorted(
+  const slowestFirst = matching.toSorted(
     (a, b) => numericStat(b, 'convergedAfterNs') - numericStat(a, 'convergedAfterNs'),
-  )[0]!;
+  );
+  const { key, result } = slowestFirst[0]!;
   const count = `${matching.length} of ${plural(all.length, 'key')}`;
-  return `${count} ${verdictPhrases[`${valid}`]}; key ${JSON.stringify(key)}: ${result.reason}`;
+  const phrase = verdictPhrases[`${valid}`];
+  return `${count} ${phrase}; key ${JSON.stringify(key)}: ${result.reason}`;
 }
+
+/** The order of verdicts when results are listed. */
+const listingOrder: readonly Validity[] = [false, 'unknown', true];
 
 function keyStats(all: readonly KeyResult[]): Record<string, unknown> {
   const missing = all.reduce((sum, entry) => sum + numericStat(entry, 'missing'), 0);
-  const listed = all.toSorted((a, b) => rank[`${a.result.valid}`] - rank[`${b.result.valid}`]).slice(0, maxListedKeys);
+  const rankOf = ({ result }: KeyResult): number => listingOrder.indexOf(result.valid);
+  const listed = all.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, maxListedKeys);
   return {
     keys: all.length,
     missing: missing === 0 ? undefined : missing,
@@ -187,9 +195,6 @@ function keyStats(all: readonly KeyResult[]): Record<string, unknown> {
 function numericStat({ result }: KeyResult, name: string): number {
   return Number(result.stats?.[name] ?? 0);
 }
-
-/** The sort order of verdicts when results are listed. */
-const rank = { false: 0, unknown: 1, true: 2 } as const;
 
 function withKey(key: Key, anomaly: Anomaly): Anomaly {
   const { sentence, details } = anomaly;

@@ -5,6 +5,7 @@
 // The *mark* of an anomaly is the one operation at which a timeline shows it.
 
 import { formatCount, plural } from '../base/format.ts';
+import { addToList } from '../base/multimap.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
 import type { Overview } from './overview.ts';
 import { isProtocolRule, protocolRules } from './protocol.ts';
@@ -119,8 +120,11 @@ interface Evidence {
   readonly overview: Overview;
 }
 
-function toFinding([kind = '', ...others]: readonly string[], evidence: Evidence): Finding {
+/** `kinds` is a group from `groupKinds`, so its first kind names the finding. */
+function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
   const { listed, all, faults, overview } = evidence;
+  const kind = kinds[0]!;
+  const others = kinds.slice(1);
 
   // Each transaction anomaly is a wrong result of its own, rather than another view of the same
   // one.
@@ -151,7 +155,8 @@ function collectProofs(kinds: readonly string[], { listed, all, overview }: Evid
     .filter(({ kind }) => kinds.includes(kind))
     .map(({ kind, operations }) => {
       // If no read shows a loss, as in a queue, only the end of the history proves it.
-      const isUnreadLoss = kind === 'lost' && all.marks(kind).includes(operations.at(-1) ?? -1);
+      const lastIndex = operations.at(-1);
+      const isUnreadLoss = kind === 'lost' && lastIndex !== undefined && all.marks(kind).includes(lastIndex);
       return isUnreadLoss ? [...operations, overview.times.length - 1] : operations;
     });
   // The proof of a stale read ends with its mark, which the unlisted ones have too.
@@ -181,40 +186,58 @@ function indicesOfKinds(anomalies: readonly Anomaly[], kinds: readonly string[])
  * their checkers, but liveness is last.
  */
 function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonly number[]): string[][] {
-  const groups = new Map<string, string[]>();
-  for (const kind of kinds) {
-    const family = familyOf(kind) ?? `only ${kind}`;
-    const rank = (member: string): number => families[family]?.indexOf(baseKind(member)) ?? 0;
-    const members = [...(groups.get(family) ?? []), kind];
-    // Violations of Raft's invariants stay in the order in which they happened.
-    groups.set(family, family === 'protocol' ? members : members.sort((a, b) => rank(a) - rank(b)));
-  }
-
-  // Merge each family into the one that causes it.
-  const beginNs = (family: string): number =>
-    (groups.get(family) ?? []).flatMap(timesOf).reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
-  const merge = (into: string, family: string): void => {
-    groups.get(into)?.push(...(groups.get(family) ?? []));
-    groups.delete(family);
-  };
-  for (const [cause, effects] of Object.entries(consequences)) {
-    if (!groups.has(cause)) {
-      continue;
-    }
-    for (const effect of effects) {
-      if (beginNs(effect) + concurrencyNs >= beginNs(cause)) {
-        merge(cause, effect);
-      }
-    }
-  }
+  const groups = groupByFamily(kinds);
+  mergeConsequences(groups, timesOf);
 
   // A violated safety invariant is the cause of the wrong results that clients saw.
   const seenByClients = [...groups.keys()].find((family) => !['protocol', 'crash', 'liveness'].includes(family));
   if (seenByClients !== undefined) {
-    merge(seenByClients, 'protocol');
+    mergeGroup(groups, { from: 'protocol', into: seenByClients });
   }
 
-  return [...groups].sort(([a], [b]) => Number(a === 'liveness') - Number(b === 'liveness')).map(([, group]) => group);
+  const liveness = groups.get('liveness');
+  const others = [...groups.values()].filter((group) => group !== liveness);
+  return liveness === undefined ? others : [...others, liveness];
+}
+
+/** The kinds that occurred, by the name of their family. */
+type Groups = Map<string, string[]>;
+
+function groupByFamily(kinds: readonly string[]): Groups {
+  const groups: Groups = new Map();
+  for (const kind of kinds) {
+    addToList(groups, familyOf(kind) ?? `only ${kind}`, kind);
+  }
+
+  for (const [family, ranking] of Object.entries(families)) {
+    // Violations of Raft's invariants stay in the order in which they happened.
+    if (family !== 'protocol') {
+      groups.get(family)?.sort((a, b) => ranking.indexOf(baseKind(a)) - ranking.indexOf(baseKind(b)));
+    }
+  }
+  return groups;
+}
+
+/** Merges each family into the one that causes it, unless it began earlier. */
+function mergeConsequences(groups: Groups, timesOf: (kind: string) => readonly number[]): void {
+  const beginNs = (family: string): number => {
+    const timesNs = groups.get(family)?.flatMap(timesOf) ?? [];
+    return timesNs.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
+  };
+
+  for (const [cause, effects] of Object.entries(consequences)) {
+    for (const effect of effects) {
+      if (groups.has(cause) && beginNs(effect) + concurrencyNs >= beginNs(cause)) {
+        mergeGroup(groups, { from: effect, into: cause });
+      }
+    }
+  }
+}
+
+function mergeGroup(groups: Groups, { from, into }: { readonly from: string; readonly into: string }): void {
+  const moved = groups.get(from) ?? [];
+  groups.get(into)!.push(...moved);
+  groups.delete(from);
 }
 
 /** The name of the family of a kind of anomaly, such as `isolation`. */
@@ -238,7 +261,8 @@ function baseKind(kind: string): string {
 
 function titleOf(kind: string, count: number, acknowledged: number): string {
   if (kind === 'lost' && count <= acknowledged) {
-    return `${formatCount(count)} of ${plural(acknowledged, 'acknowledged write')} ${count === 1 ? 'was' : 'were'} lost`;
+    const verb = count === 1 ? 'was' : 'were';
+    return `${formatCount(count)} of ${plural(acknowledged, 'acknowledged write')} ${verb} lost`;
   }
   if (kind === 'no-recovery') {
     return 'The system did not recover after the faults were healed';
@@ -246,7 +270,8 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
   if (isProtocolRule(kind)) {
     return `The Raft invariant ${kind} was violated`;
   }
-  if (/^G(0|1c|2|-)/.test(kind)) {
+  const isCycle = ['G0', 'G1c', 'G2', 'G-'].some((prefix) => kind.startsWith(prefix));
+  if (isCycle) {
     return `${plural(count, 'cycle')} of transactions (${kind})`;
   }
   const title = Object.hasOwn(titles, kind) ? titles[kind] : undefined;

@@ -46,7 +46,10 @@ export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
  * queue as a failure without an error.
  */
 function isNormalResult({ f, error }: Operation): boolean {
-  return error ? [...normalResultCodes, 'declined'].includes(error.code) : ['acquire', 'dequeue', 'cas'].includes(f);
+  if (!error) {
+    return ['acquire', 'dequeue', 'cas'].includes(f);
+  }
+  return normalResultCodes.includes(error.code) || error.code === 'declined';
 }
 
 function countWrites({ f, value }: Operation): number {
@@ -235,6 +238,7 @@ export class Overview {
     this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation #${index}`, node, error });
   }
 
+  /** Counts a call as `info`, which it stays unless a completion follows. */
   #begin(operation: Operation): void {
     this.#pending.set(operation.process, operation);
     this.#outcomesOf(operation.f).info++;
@@ -275,16 +279,12 @@ export class Overview {
   }
 
   stats(): HistoryStats {
-    const sum = (outcome: keyof OutcomeCounts): number =>
-      [...this.byFunction.values()].reduce((total, counts) => total + counts[outcome], 0);
-    const ok = sum('ok');
-    const fail = sum('fail');
-    const info = sum('info');
+    const { ok, fail, info } = this.#totalOutcomes();
     const operations = ok + fail + info;
 
+    // Without timestamps, both ends are undefined, and there is no throughput.
     const seconds = ((this.#clientsToNs ?? 0) - (this.#clientsFromNs ?? 0)) / 1e9;
-    const latencies = Float64Array.from(this.#latenciesNs).sort();
-    const at = (q: number): number => quantile(latencies, q) ?? 0;
+
     return {
       operations,
       ok,
@@ -293,7 +293,7 @@ export class Overview {
       acknowledged: this.acknowledged,
       okRate: operations === 0 ? null : ok / operations,
       throughput: seconds > 0 ? this.#okUnderLoad / seconds : null,
-      latencyNs: latencies.length === 0 ? null : { p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) },
+      latencyNs: latencyQuantiles(this.#latenciesNs),
       byFunction: Object.fromEntries(this.byFunction),
       duringFaults: Object.fromEntries(this.#duringFaults),
       durationNs: this.endTime,
@@ -305,8 +305,8 @@ export class Overview {
    * counts all.
    */
   describeAttempted(): string {
-    const total = [...this.byFunction.values()].reduce((sum, { ok, fail, info }) => sum + ok + fail + info, 0);
-    return total === this.attempted ? '' : ' sent under load';
+    const { ok, fail, info } = this.#totalOutcomes();
+    return ok + fail + info === this.attempted ? '' : ' sent under load';
   }
 
   /**
@@ -362,9 +362,28 @@ export class Overview {
     }
   }
 
+  #totalOutcomes(): OutcomeCounts {
+    const total = { ok: 0, fail: 0, info: 0 };
+    for (const { ok, fail, info } of this.byFunction.values()) {
+      total.ok += ok;
+      total.fail += fail;
+      total.info += info;
+    }
+    return total;
+  }
+
   #outcomesOf(f: string): OutcomeCounts {
     return getOrCreate(this.byFunction, f, () => ({ ok: 0, fail: 0, info: 0 }));
   }
+}
+
+function latencyQuantiles(latenciesNs: readonly number[]): HistoryStats['latencyNs'] {
+  if (latenciesNs.length === 0) {
+    return null;
+  }
+  const sorted = Float64Array.from(latenciesNs).sort();
+  const at = (q: number): number => quantile(sorted, q)!;
+  return { p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) };
 }
 
 export function buildOverview(history: Iterable<Operation>): Overview {

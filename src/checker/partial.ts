@@ -18,6 +18,7 @@ export function dropPreexistingValues(history: readonly Operation[]): {
   const pairs = clientPairs(history);
   const written = writtenValueIds(pairs);
   const isPreexisting: IsPreexisting = (key, value) => !isMissing(value) && !written.has(idOf(key, value));
+  // A cas may become a write, which needs the name that this history's model knows.
   const writeName = pairs.some(({ invocation: { f } }) => f === 'get' || f === 'put') ? 'put' : 'write';
 
   const operations = [...history];
@@ -50,14 +51,16 @@ export function describeValueOrigin(history: readonly Operation[], indices: read
       continue;
     }
 
-    const found = (Array.isArray(value) ? value : [value]).filter((element) => !written.has(idOf(key, element)));
-    const other = found
+    const returned = Array.isArray(value) ? value : [value];
+    const unwritten = returned.filter((element) => !written.has(idOf(key, element)));
+    const other = unwritten
       .map(swapNumericType)
       .find((element) => element !== undefined && written.has(idOf(key, element)));
     if (other !== undefined) {
-      return `But ${other} was written as a ${typeof other === 'number' ? 'number' : 'string'}.`;
+      const writtenType = typeof other === 'number' ? 'number' : 'string';
+      return `But ${other} was written as a ${writtenType}.`;
     }
-    if (found.length > 0) {
+    if (unwritten.length > 0) {
       return preexistingHint;
     }
   }
@@ -89,7 +92,8 @@ function valuesWrittenBy({ f, key, value }: Operation): (readonly [key: unknown,
     );
   }
   if (f === 'cas') {
-    return [[key, (value as readonly unknown[] | null)?.[1]]];
+    const newValue = (value as readonly unknown[] | null)?.[1];
+    return [[key, newValue]];
   }
   return readFunctions.includes(f) ? [] : [[key, value]];
 }

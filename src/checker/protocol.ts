@@ -154,6 +154,7 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
   return { valid: true, reason: reasons.join('; ') || 'no node violated a Raft safety invariant', anomalies };
 }
 
+/** `missingEvents` lists for each rule the events that it needs and the traces lack. */
 function whyUncheckable({ problems = [], missingEvents }: CheckedTraces): string | undefined {
   if (problems.length > 0) {
     return problems[0];

@@ -57,11 +57,13 @@ function checkBroadcasts(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();
   const log = new Log(observations);
   const claims = new PositionClaims(observations, log);
+
   checkLog(observations, log, findings);
   checkViews(observations, log, findings);
   const acknowledged = checkAcksDelivered(observations, log, findings);
   checkRealtimeOrder(observations, log, claims, findings);
   checkPositionGaps(observations, claims, findings);
+
   const stats = computeStats(observations, acknowledged, log);
   return findings.verdict(stats, () => {
     const unknown = unknownReason(observations, acknowledged);
@@ -82,9 +84,12 @@ function unknownReason(
   if (example === null) {
     return null;
   }
+
   const nodeList = formatList(uncheckedNodes);
   const first = `"${example.message}" at position ${example.position}`;
-  return `${unchecked} of ${plural(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered at their positions (the first is ${first})`;
+  const count = `${unchecked} of ${plural(acks.length, 'acknowledged message')}`;
+  const cause = `no read shows what ${nodeList} delivered at their positions`;
+  return `${count} could not be checked: ${cause} (the first is ${first})`;
 }
 
 function validReason({ acks, reads, nodes }: Observations, { restored }: DurabilityResult): string {
@@ -125,6 +130,7 @@ function checkWithRetries(history: readonly Operation[]): CheckerResult {
       addToList(attempts, messageOf(pair.invocation), pair);
     }
   }
+
   const result = checkBroadcasts(attempts.size === 0 ? history : mergeAttempts(history, attempts));
   return { ...result, anomalies: result.anomalies.map((anomaly) => withAttempts(anomaly, attempts)) };
 }
@@ -141,6 +147,10 @@ function messageOf(invocation: Operation): string {
   );
 }
 
+/**
+ * Replaces each message's `send` operations with one `broadcast`. It gets a process of its own, so
+ * that its two ends are paired even if different processes made the attempts.
+ */
 function mergeAttempts(
   history: readonly Operation[],
   attempts: ReadonlyMap<string, readonly Pair[]>,
@@ -148,15 +158,14 @@ function mergeAttempts(
   const replacements = new Map<Operation, Operation>();
   for (const [message, pairs] of attempts) {
     const merged = { f: 'broadcast', process: `the sender of ${message}` };
-    const [first] = pairs;
+    const first = pairs[0]!;
     const end = outcomeOf(pairs);
-    if (first !== undefined) {
-      replacements.set(first.invocation, { ...first.invocation, ...merged, value: message });
-    }
+    replacements.set(first.invocation, { ...first.invocation, ...merged, value: message });
     if (end !== null) {
       replacements.set(end, { ...end, ...merged });
     }
   }
+
   return history.flatMap((operation) => {
     if (operation.f !== 'send') {
       return [operation];

@@ -283,7 +283,8 @@ export function asSentence(text: string): string {
  */
 export function lastOutputLine(output: string): string | null {
   const line = output.split('\n').findLast((candidate) => candidate.trim() !== '');
-  return line === undefined ? null : line.trim().replace(/^\d{4}-\d\d-\d\d[T ]\S+ |\.$/g, '');
+  const timestampOrPeriod = /^\d{4}-\d\d-\d\d[T ]\S+ |\.$/g;
+  return line === undefined ? null : line.trim().replace(timestampOrPeriod, '');
 }
 
 const maxListedPerKind = 10;
@@ -316,6 +317,7 @@ export class AnomalyCollector {
    */
   addAll({ anomalies, unlisted = {}, marks }: Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'>): void {
     for (const anomaly of anomalies) {
+      // If the result has `marks`, they cover its listed anomalies too, and are copied below.
       this.add(anomaly.kind, marks ? undefined : anomaly.operations.at(-1), () => anomaly);
     }
     for (const [kind, omitted] of Object.entries(unlisted)) {

@@ -149,8 +149,10 @@ export function describeSession(
   const { owners, keys, versions, processes, processNames } = transactions;
   const members = mops.map((mop) => owners[mop]!);
   const steps = mops.map((mop, i) => `${describeOp(mop)} in ${txnName(transactions, members[i]!)}`);
-  const process = processes[members[0]!]!;
-  const key = keys[mops[0]!]!;
+  const firstMop = mops[0]!;
+  const firstMember = members[0]!;
+  const process = processes[firstMember]!;
+  const key = keys[firstMop]!;
   return {
     sentence: `Process ${processNames[process]} ${steps.join(', then ')}${suffix}.`,
     operations: operationIndices(transactions, members),

@@ -124,8 +124,10 @@ export const anomalyNames: readonly string[] = [...directImplications.keys()];
  * unknown names.
  */
 export function resolveAnomaly(name: string): string {
-  const [, base = name, scope = ''] = /^:?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
-  const canonical = `${aliases[base] ?? base}${scope}`;
+  const bareName = name.replace(/^:/, '');
+  const base = bareName.replace(/-(process|realtime)$/, '');
+  const scopeSuffix = bareName.slice(base.length);
+  const canonical = `${aliases[base] ?? base}${scopeSuffix}`;
   if (directImplications.has(canonical)) {
     return canonical;
   }
@@ -143,6 +145,7 @@ export function transitiveClosure(
   return new Map(
     names.map((name) => {
       const reached = new Set([name]);
+      // Iterating over a Set also visits the items that are added meanwhile.
       for (const current of reached) {
         for (const other of next(current)) {
           reached.add(other);
@@ -153,19 +156,19 @@ export function transitiveClosure(
   );
 }
 
-const impliedBy = transitiveClosure(anomalyNames, (name) => directImplications.get(name) ?? []);
-const implying = transitiveClosure(anomalyNames, (name) =>
+const generalizations = transitiveClosure(anomalyNames, (name) => directImplications.get(name) ?? []);
+const specialCases = transitiveClosure(anomalyNames, (name) =>
   anomalyNames.filter((other) => directImplications.get(other)?.includes(name)),
 );
 
 /** Returns the given anomalies plus every anomaly they imply. */
 export function withImplied(anomalies: Iterable<string>): Set<string> {
-  return union(impliedBy, anomalies);
+  return union(generalizations, anomalies);
 }
 
 /** Returns the given anomalies plus every anomaly that implies one of them. */
 export function withImplying(anomalies: Iterable<string>): Set<string> {
-  return union(implying, anomalies);
+  return union(specialCases, anomalies);
 }
 
 /**

@@ -231,10 +231,12 @@ function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: S
 
   const unconfirmed = request.indirectChecks.find(({ impliedBy }) => ruledOutModels.has(impliedBy));
   if (orderVerdict === null && unconfirmed !== undefined) {
-    return `no violation of ${unconfirmed.name} found, but it can only be confirmed through ${unconfirmed.impliedBy}, which is violated`;
+    const { name, impliedBy } = unconfirmed;
+    return `no violation of ${name} found, but it can only be confirmed through ${impliedBy}, which is violated`;
   }
   if (request.scopes.includes('realtime') && transactions.invocations.includes(none)) {
-    return `no anomaly found, but ${request.description} depends on real-time order, and some transactions have no invocation`;
+    const obstacle = `${request.description} depends on real-time order, and some transactions have no invocation`;
+    return `no anomaly found, but ${obstacle}`;
   }
 
   const [first, ...more] = analysis.uncheckedReasons();
@@ -247,9 +249,11 @@ function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: S
     const cause = request.budget.deadlineReached()
       ? describeLimit('time', request.budget)
       : 'the search reached its step limit';
-    return `could not rule out ${undecided.join(', ')} in a strongly connected component of ${cycles.largest} transactions: ${cause}`;
+    const component = `a strongly connected component of ${cycles.largest} transactions`;
+    return `could not rule out ${undecided.join(', ')} in ${component}: ${cause}`;
   }
 
+  // The column has a 0 for each read.
   const hasReads = transactions.writes.includes(0);
   if (!hasReads) {
     return 'no committed transaction read anything, so there is nothing to check';

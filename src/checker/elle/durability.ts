@@ -62,8 +62,9 @@ function describeLostWrite(analysis: Analysis, write: number, finalRead: number)
   const reader = transactions.owners[finalRead]!;
   const { key, value } = transactions.versions.labels(transactions.operands[write]!);
   const evidence = `${txnName(transactions, reader)}, a final read, returned ${analysis.describeRead(finalRead)}`;
+  const loss = `its write of ${value} to ${key} is lost`;
   return {
-    sentence: `${txnName(transactions, writer)} was acknowledged, but its write of ${value} to ${key} is lost: ${evidence}.`,
+    sentence: `${txnName(transactions, writer)} was acknowledged, but ${loss}: ${evidence}.`,
     operations: operationIndices(transactions, [writer, reader]),
     details: { key, value },
   };

@@ -101,9 +101,13 @@ export function describeLostUpdate(
   const writers = updates.map(({ write }) => owners[write]!);
   const names = abbreviate(writers, maxListed, (writer) => txnName(transactions, writer));
   const values = updates.slice(0, maxListed).map(({ write }) => versions.format(operands[write]!));
-  const key = versions.formatKey(keys[updates[0]!.write]!);
+  const firstWrite = updates[0]!.write;
+  const key = versions.formatKey(keys[firstWrite]!);
+  const quantifier = updates.length === 2 ? 'both' : 'all';
+  const reading = `${formatList(names)} ${quantifier} read ${key} = ${readText}`;
+  const writing = `${verb} (${values.join(', ')})`;
   return {
-    sentence: `${formatList(names)} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${readText} and then ${verb} (${values.join(', ')}), so at most one of them saw the version that it overwrote.`,
+    sentence: `${reading} and then ${writing}, so at most one of them saw the version that it overwrote.`,
     operations: operationIndices(transactions, writers),
     details: { key },
   };

@@ -112,6 +112,11 @@ export function readTransactions(
   return reader.finish();
 }
 
+interface PendingInvocation {
+  readonly position: number;
+  readonly operation: Operation;
+}
+
 class TransactionReader {
   readonly #versions = new Versions();
   readonly #parser: OperandParser;
@@ -207,7 +212,7 @@ class TransactionReader {
     for (const { position, operation } of incomplete) {
       this.#addTransaction(outcomes.info, position, none, operation);
     }
-    this.#starts.push(this.#owners.length);
+    this.#starts.push(this.#nextMop);
 
     return {
       count: this.#outcomes.length,
@@ -237,8 +242,11 @@ class TransactionReader {
    */
   #takeInvocation(completion: Operation): PendingInvocation | undefined {
     const open = this.#pending.get(completion.process) ?? [];
-    const match = open.length < 2 ? 0 : open.findIndex((entry) => isSameTransaction(entry.operation, completion));
-    return open.splice(Math.max(0, match), 1)[0];
+    if (open.length < 2) {
+      return open.shift();
+    }
+    const match = open.findIndex((entry) => isSameTransaction(entry.operation, completion));
+    return match < 0 ? open.shift() : open.splice(match, 1)[0];
   }
 
   /**
@@ -251,7 +259,7 @@ class TransactionReader {
     this.#invocations.push(invoked);
     this.#completions.push(completed);
     this.#processes.push(getOrCreate(this.#processIds, sessionOf(operation), () => this.#processIds.size));
-    this.#starts.push(this.#owners.length);
+    this.#starts.push(this.#nextMop);
     if (invoked !== none) {
       this.#txnAt.set(invoked, transaction);
     }
@@ -278,13 +286,15 @@ class TransactionReader {
       throw this.#invalid(operation, `expected ["${write}", key, value] or ["r", key, value], found ${stringify(mop)}`);
     }
 
+    const isWrite = mop[0] === write;
     const revision: unknown = mop[3] ?? null;
-    const hasEffect = mop[0] === write ? outcome !== outcomes.fail : outcome === outcomes.ok;
+    const hasEffect = isWrite ? outcome !== outcomes.fail : outcome === outcomes.ok;
+    // Only registers need revisions: the reads of a list show its order.
     if (write === 'w' && revision !== null && hasEffect) {
-      this.#revisions.byMop.set(this.#owners.length, this.#parseRevision(operation, revision));
+      this.#revisions.byMop.set(this.#nextMop, this.#parseRevision(operation, revision));
     }
 
-    if (mop[0] === write) {
+    if (isWrite) {
       this.#addWrite(operation, mop, transaction, outcome);
     } else if (outcome === outcomes.ok) {
       this.#addRead(operation, mop, transaction);
@@ -299,17 +309,17 @@ class TransactionReader {
     const key = this.#versions.keyOf(mop[1]);
     const version = this.#versions.idOf(key, toValue(value));
     if (outcome === outcomes.fail) {
-      this.#versions.failedWriters.set(version, this.#owners.length);
+      this.#versions.failedWriters.set(version, this.#nextMop);
     } else {
-      this.#versions.recordWrite(version, this.#owners.length);
+      this.#versions.recordWrite(version, this.#nextMop);
     }
-    this.#push(transaction, 1, key, version);
+    this.#pushMop(transaction, 'write', key, version);
   }
 
   #addRead(operation: Operation, mop: readonly unknown[], transaction: number): void {
     const key = this.#versions.keyOf(mop[1]);
     try {
-      this.#push(transaction, 0, key, this.#parser.operandOf(key, mop[2]));
+      this.#pushMop(transaction, 'read', key, this.#parser.operandOf(key, mop[2]));
     } catch (error) {
       if (error instanceof InvalidValueError) {
         throw this.#invalid(operation, `${stringify(mop)}: ${error.message}`);
@@ -326,18 +336,37 @@ class TransactionReader {
     throw this.#invalid(operation, `expected a non-negative version number, found ${stringify(raw)}`);
   }
 
-  #push(transaction: number, write: number, key: number, operand: number): void {
+  /** The number that the next micro-operation will get. */
+  get #nextMop(): number {
+    return this.#owners.length;
+  }
+
+  #pushMop(transaction: number, kind: 'read' | 'write', key: number, operand: number): void {
     this.#owners.push(transaction);
-    this.#writes.push(write);
+    this.#writes.push(kind === 'write' ? 1 : 0);
     this.#keys.push(key);
     this.#operands.push(operand);
   }
 
   #invalid(operation: Operation, problem: string): RejectedOperationError {
     const { write } = this.#parser;
-    const remedy = `Each operation must be a transaction such as [["${write}","x",1],["r","y",null]]. Fix it, or use another checker.`;
+    const example = `[["${write}","x",1],["r","y",null]]`;
+    const remedy = `Each operation must be a transaction such as ${example}. Fix it, or use another checker.`;
     return new RejectedOperationError(operation, problem, remedy);
   }
+}
+
+/** Whether two operations have the same micro-operations, ignoring read results. */
+function isSameTransaction({ value: invoked }: Operation, { value }: Operation): boolean {
+  if (!Array.isArray(invoked) || !Array.isArray(value) || invoked.length !== value.length) {
+    return false;
+  }
+  return invoked.every((mop: readonly unknown[], i) => {
+    const completed = value[i] as readonly unknown[];
+    // Compare the function and the key and, for a write, the value.
+    const compared = mop[0] === 'r' ? 2 : 3;
+    return stringify(mop.slice(0, compared)) === stringify(completed.slice(0, compared));
+  });
 }
 
 /**
@@ -382,21 +411,4 @@ export function markWriters({ count, owners, writes }: Transactions): Uint8Array
     }
   }
   return isUpdate;
-}
-
-interface PendingInvocation {
-  readonly position: number;
-  readonly operation: Operation;
-}
-
-/** Whether two operations have the same micro-operations, ignoring read results. */
-function isSameTransaction({ value: invoked }: Operation, { value }: Operation): boolean {
-  if (!Array.isArray(invoked) || !Array.isArray(value) || invoked.length !== value.length) {
-    return false;
-  }
-  return invoked.every((mop: readonly unknown[], i) => {
-    const completed = value[i] as readonly unknown[];
-    const compared = mop[0] === 'r' ? 2 : 3;
-    return stringify(mop.slice(0, compared)) === stringify(completed.slice(0, compared));
-  });
 }

@@ -117,7 +117,8 @@ export class Versions {
     if (!exists) {
       return ` (if it predates the history, pass ${options})`;
     }
-    return ` (${other} was written as a ${typeof other === 'number' ? 'number' : 'string'})`;
+    const type = typeof other === 'number' ? 'number' : 'string';
+    return ` (${other} was written as a ${type})`;
   }
 
   /** Whether only a failed transaction wrote the version. */

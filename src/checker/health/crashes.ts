@@ -23,6 +23,23 @@ export interface CrashOrigin {
 export type CrashOrigins = ReadonlyMap<string, readonly CrashOrigin[]>;
 
 /**
+ * Describes each external cause of a process exit. The entry is null if the node itself is to
+ * blame.
+ */
+export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
+  itself: null,
+  'memory-limit': null,
+  'liveness-probe': null,
+  'machine-memory': 'the host ran out of memory, and the kernel killed this process',
+  operator: 'its container was stopped, killed or removed by an external Docker command, or by Kubernetes',
+  'unknown-signal': 'it received a SIGKILL that came from neither the harness nor Docker',
+};
+
+function externalCauseOf({ cause = 'itself' }: NodeCrashValue): string | null {
+  return externalCauses[cause];
+}
+
+/**
  * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its
  * memory limit makes the run invalid, even if the cluster keeps working. An exit is tolerated if
  * the node was then restarted, which is done only for systems that are meant to run under a
@@ -58,8 +75,8 @@ type Crash = HarnessEvent<'node-crash'>;
 function crashAnomalies(crashes: readonly Crash[], origins: CrashOrigins | undefined): Anomaly[] {
   const anomalies = new Map<string, Anomaly>();
   for (const { index, value: crash } of crashes) {
-    const { node, cause = 'itself', restart, output } = crash;
-    if (restart !== undefined || externalCauses[cause] !== null || anomalies.has(node)) {
+    const { node, restart, output } = crash;
+    if (restart !== undefined || externalCauseOf(crash) !== null || anomalies.has(node)) {
       continue;
     }
 
@@ -83,16 +100,17 @@ function describeRestarts(crashes: readonly NodeCrashValue[]): string {
   if (count === 0) {
     return '';
   }
-  return ` It had been restarted ${count === 1 ? 'once' : `${count} times`}.`;
+  const times = count === 1 ? 'once' : `${count} times`;
+  return ` It had been restarted ${times}.`;
 }
 
 /** Says why an exit that is no anomaly still prevents a valid verdict. Null if it does not. */
 function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]): string | null {
-  const { node, cause = 'itself', exitCode, restart } = value;
+  const { node, cause, exitCode, restart } = value;
   if (cause === 'liveness-probe' && !followsFault(history, time)) {
     return `${node} exited with code ${exitCode} or failed a probe, although there was no fault`;
   }
-  const externalCause = externalCauses[cause];
+  const externalCause = externalCauseOf(value);
   return restart === undefined && externalCause !== null ? `${node} was killed externally: ${externalCause}` : null;
 }
 
@@ -106,7 +124,7 @@ export function unlessKilledExternally(result: CheckerResult, history: readonly 
   }
   const killed = eventsOf(history, 'node-crash')
     .map(({ value }) => value)
-    .find(({ cause = 'itself' }) => externalCauses[cause] !== null);
+    .find((crash) => externalCauseOf(crash) !== null);
   if (killed === undefined) {
     return result;
   }
@@ -139,9 +157,8 @@ export function restartWarnings(history: readonly Operation[]): readonly string[
     return [];
   }
   const nodes = formatList([...new Set(crashes.map(({ node }) => node))].sort());
-  return [
-    `${plural(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${describeCrash(last)}`,
-  ];
+  const count = plural(crashes.length, 'crash', 'crashes');
+  return [`${count} of ${nodes}, each followed by a restart. ${describeCrash(last)}`];
 }
 
 /**
@@ -153,11 +170,13 @@ function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): strin
     return `The process of ${node} was OOM-killed for exceeding its container's memory limit.`;
   }
   if (cause === 'liveness-probe') {
-    return `The process of ${node} exited with code ${exitCode}, probably because the kubelet stopped it after a failed probe.`;
+    const guess = 'probably because the kubelet stopped it after a failed probe';
+    return `The process of ${node} exited with code ${exitCode}, ${guess}.`;
   }
   const code = exitCode === null ? '' : ` with exit code ${exitCode}`;
   const line = lastOutputLine(output);
-  return `The process of ${node} crashed${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
+  const lastWords = line === null ? '. It printed nothing' : `: ${line}`;
+  return `The process of ${node} crashed${code}${lastWords}.`;
 }
 
 function describeOrigin({ source, connection }: CrashOrigin): string {
@@ -166,19 +185,6 @@ function describeOrigin({ source, connection }: CrashOrigin): string {
   }
   return connection === undefined ? '' : ` That happened on ${connection}.`;
 }
-
-/**
- * Describes each external cause of a process exit. The entry is null if the node itself is to
- * blame.
- */
-export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
-  itself: null,
-  'memory-limit': null,
-  'liveness-probe': null,
-  'machine-memory': 'the host ran out of memory, and the kernel killed this process',
-  operator: 'its container was stopped, killed or removed by an external Docker command, or by Kubernetes',
-  'unknown-signal': 'it received a SIGKILL that came from neither the harness nor Docker',
-};
 
 /**
  * The warning shown in a summary of several runs if crashed nodes were restarted in any of them.

@@ -52,14 +52,6 @@ export function coverageWarnings(
   const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
 
-  // Whether a fault hit a node while that node was leader, according to the roles that the nodes
-  // reported. If no node ever reported being leader, falls back to the leader that the nemesis
-  // noted for the fault, which may be missing or stale.
-  const hitLeader = ({ leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY }: FaultRecord): boolean =>
-    leaderships.length === 0
-      ? leader != null && hit.includes(leader)
-      : leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
-
   const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
     const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
     if (effective.length === 0) {
@@ -72,20 +64,50 @@ export function coverageWarnings(
       return [];
     }
 
-    const missed = nodes.filter((node) => !hit.has(node));
-    const neverTargeted = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
+    const neverTargeted = nodes.filter((node) => !hit.has(node));
+    if (isLeaderKnown && !effective.some((fault) => hitsLeader(fault, leaderships))) {
+      neverTargeted.unshift('the leader');
+    }
     if (neverTargeted.length === 0) {
       return [];
     }
     const verb = neverTargeted.length === 1 ? 'was' : 'were';
-    return [`${formatList(neverTargeted)} ${verb} never ${ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`}`];
+    const effect = ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`;
+    return [`${formatList(neverTargeted)} ${verb} never ${effect}`];
   });
 
-  const leaderWarning =
-    nodes.length > 1 && wasLeaderQueried && !isLeaderKnown
-      ? ['no node reported being leader, so it is unknown whether a fault hit the leader']
-      : [];
-  return [...sentences, ...leaderWarning, ...(nemeses.length === 0 ? [] : uncuttableLinks(history))];
+  if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown) {
+    sentences.push('no node reported being leader, so it is unknown whether a fault hit the leader');
+  }
+  if (nemeses.length > 0) {
+    sentences.push(...uncuttableLinks(history));
+  }
+  return sentences;
+}
+
+/**
+ * Whether a fault hit a node while that node was leader, according to the roles that the nodes
+ * reported. If no node ever reported being leader, falls back to the leader that the nemesis noted
+ * for the fault, which may be missing or stale.
+ */
+function hitsLeader(fault: FaultRecord, leaderships: readonly Leadership[]): boolean {
+  const { leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY } = fault;
+  if (leaderships.length === 0) {
+    return leader != null && hit.includes(leader);
+  }
+  return leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
+}
+
+function uncuttableLinks(history: readonly Operation[]): readonly string[] {
+  const nodesByTarget = new Map<string, Set<string>>();
+  for (const { from, to, port, isOutside } of recordedConnections(history)) {
+    if (isOutside) {
+      addToSet(nodesByTarget, `${to}:${port}`, from);
+    }
+  }
+  return [...nodesByTarget].map(
+    ([to, nodes]) => `no fault can cut ${formatList([...nodes].sort())} off from ${to}, which is outside the cluster`,
+  );
 }
 
 /**
@@ -160,18 +182,19 @@ interface Leadership {
  * to be leader, the highest term wins, and ties go to the most recent claim.
  */
 function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
+  // The `node` of a change is undefined if nobody leads from then on.
   const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];
-  const claimants = new Map<string, { readonly term: number; readonly sinceNs: number }>();
+  const claimants = new Map<string, { readonly node: string; readonly term: number; readonly sinceNs: number }>();
   for (const { time = 0, value } of eventsOf(history, 'node-role')) {
     const { node, role, term } = value;
     if (role === 'leader') {
-      claimants.set(node, { term: term ?? 0, sinceNs: time });
+      claimants.set(node, { node, term: term ?? 0, sinceNs: time });
     } else {
       claimants.delete(node);
     }
-    const [latest] = [...claimants].sort(([, a], [, b]) => b.term - a.term || b.sinceNs - a.sinceNs);
-    if (latest?.[0] !== changes.at(-1)?.node) {
-      changes.push({ node: latest?.[0], fromNs: time });
+    const [latest] = [...claimants.values()].sort((a, b) => b.term - a.term || b.sinceNs - a.sinceNs);
+    if (latest?.node !== changes.at(-1)?.node) {
+      changes.push({ node: latest?.node, fromNs: time });
     }
   }
 
@@ -179,16 +202,4 @@ function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
     const toNs = changes[index + 1]?.fromNs ?? Number.POSITIVE_INFINITY;
     return node === undefined ? [] : [{ node, fromNs, toNs }];
   });
-}
-
-function uncuttableLinks(history: readonly Operation[]): readonly string[] {
-  const nodesByTarget = new Map<string, Set<string>>();
-  for (const { from, to, port, isOutside } of recordedConnections(history)) {
-    if (isOutside) {
-      addToSet(nodesByTarget, `${to}:${port}`, from);
-    }
-  }
-  return [...nodesByTarget].map(
-    ([to, nodes]) => `no fault can cut ${formatList([...nodes].sort())} off from ${to}, which is outside the cluster`,
-  );
 }

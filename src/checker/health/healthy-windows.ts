@@ -35,16 +35,16 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
   );
-  const boundaries = [beginNs, ...changes.filter((time) => time > beginNs && time < endNs), endNs].sort(
-    (a, b) => a - b,
-  );
+  const changesUnderLoad = changes.filter((time) => time > beginNs && time < endNs);
+  const boundaries = [beginNs, ...changesUnderLoad, endNs].sort((a, b) => a - b);
 
   return boundaries.slice(1).flatMap((toNs, index): HealthyWindow[] => {
-    const fromNs = boundaries[index] ?? beginNs;
+    const fromNs = boundaries[index]!;
     if (toNs - fromNs < minDurationNs) {
       return [];
     }
 
+    // A phase that a fault never reached counts as beginning at the end of the load.
     const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
@@ -63,7 +63,8 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
  */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
   const { nemesis, leavesQuorum, endTime } = fault;
-  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power', 'delete-pod'].includes(nemesis)) {
+  const killsNodes = ['kill', 'power', 'delete-pod'].includes(nemesis);
+  if (startNs === 0 || leavesQuorum || endTime === undefined || !killsNodes) {
     return fault;
   }
   const firstSuccess = history.find(
@@ -113,9 +114,11 @@ export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   // with another fault, this can block elections even though a majority is connected. For example,
   // a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach
   // a majority, but the nodes that have those entries will not vote for it.
-  if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) {
+  const faultsOnNodes = faults.filter((fault) => (fault.hit ?? []).length > 0);
+  if (hubs.size > 0 && faultsOnNodes.length > 1) {
     return false;
   }
+  // A count of 0 means that no fault recorded the size of the cluster.
   return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
 }
 

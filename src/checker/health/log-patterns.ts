@@ -32,28 +32,59 @@ export interface LogPattern {
  * none of them.
  */
 export const crashPatterns: readonly LogPattern[] = [
-  { kind: 'crash', pattern: String.raw`\bpanic(ked)?\b(:| at )|^thread '.*' panicked|\bPANIC: |"level":"d?panic"` },
+  {
+    kind: 'crash',
+    pattern: anyOf(
+      String.raw`\bpanic(ked)?\b(:| at )`,
+      "^thread '.*' panicked",
+      String.raw`\bPANIC: `,
+      '"level":"d?panic"',
+    ),
+  },
   { kind: 'crash', pattern: String.raw`\b(SIGSEGV|SIGABRT|SIGBUS|[Ss]egmentation fault|core dumped)\b` },
-  { kind: 'crash', pattern: String.raw`^\s*(Uncaught|Unhandled) |unhandledRejection|Unhandled exception` },
+  { kind: 'crash', pattern: anyOf(String.raw`^\s*(Uncaught|Unhandled) `, 'unhandledRejection', 'Unhandled exception') },
   // Messages from Go, the JVM, C++, Redis and its forks, MariaDB and MySQL.
-  { kind: 'crash', pattern: '^fatal error: |fatal error has been detected by the Java Runtime' },
-  { kind: 'crash', pattern: String.raw`\bterminate called (after|without)|^libc\+\+abi: terminating` },
-  { kind: 'crash', pattern: String.raw`\bBUG REPORT START\b|\bcrashed by signal\b|\b(mysqld|mariadbd) got signal \d` },
-  { kind: 'out-of-memory', pattern: 'OutOfMemoryError|[Oo]ut of memory|heap limit|std::bad_alloc' },
-  { kind: 'assertion', pattern: String.raw`\bAssertion(Error| failed|Failed| failure)|\bassertion failed|INVARIANT` },
+  { kind: 'crash', pattern: anyOf('^fatal error: ', 'fatal error has been detected by the Java Runtime') },
+  {
+    kind: 'crash',
+    pattern: anyOf(String.raw`\bterminate called (after|without)`, String.raw`^libc\+\+abi: terminating`),
+  },
+  {
+    kind: 'crash',
+    pattern: anyOf(
+      String.raw`\bBUG REPORT START\b`,
+      String.raw`\bcrashed by signal\b`,
+      String.raw`\b(mysqld|mariadbd) got signal \d`,
+    ),
+  },
+  { kind: 'out-of-memory', pattern: anyOf('OutOfMemoryError', '[Oo]ut of memory', 'heap limit', 'std::bad_alloc') },
+  {
+    kind: 'assertion',
+    pattern: anyOf(String.raw`\bAssertion(Error| failed|Failed| failure)`, String.raw`\bassertion failed`, 'INVARIANT'),
+  },
   // Messages from PostgreSQL (the wording changed in version 16) and MongoDB.
-  { kind: 'assertion', pattern: String.raw`\bTRAP: (FailedAssertion|failed Assert)|\b[Ii]nvariant failure\b` },
+  {
+    kind: 'assertion',
+    pattern: anyOf(String.raw`\bTRAP: (FailedAssertion|failed Assert)`, String.raw`\b[Ii]nvariant failure\b`),
+  },
   { kind: 'memory-error', pattern: String.raw`\b(Address|Leak|Memory|Thread|UndefinedBehavior)Sanitizer:` },
-  { kind: 'memory-error', pattern: String.raw`stack smashing detected|double free or corruption|(free|malloc)\(\): ` },
+  {
+    kind: 'memory-error',
+    pattern: anyOf('stack smashing detected', 'double free or corruption', String.raw`(free|malloc)\(\): `),
+  },
   { kind: 'data-race', pattern: '^WARNING: DATA RACE' },
   {
     kind: 'corruption',
-    pattern: String.raw`\b(data|log|WAL|snapshot) (is )?corrupt(ed)?\b|[Cc]hecksum mismatch`,
+    pattern: anyOf(String.raw`\b(data|log|WAL|snapshot) (is )?corrupt(ed)?\b`, '[Cc]hecksum mismatch'),
     // PostgreSQL prints this message whenever it is killed during recovery.
     except: 'This probably means that some data is corrupted',
   },
   { kind: 'corruption', pattern: String.raw`\bpage verification failed\b` },
 ];
+
+function anyOf(...alternatives: readonly string[]): string {
+  return alternatives.join('|');
+}
 
 const maxLineLength = 300;
 const maxListedPerKind = 10;

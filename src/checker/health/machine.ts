@@ -62,12 +62,14 @@ export class MachineLoad {
    * measured.
    */
   stalledNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
-    return this.#busy
-      .filter(({ beginNs, endNs }) => beginNs < untilNs && fromNs < endNs)
-      .reduce(
-        (sum, { beginNs, endNs, lost }) => sum + lost * (Math.min(endNs, untilNs) - Math.max(beginNs, fromNs)),
-        0,
-      );
+    let totalNs = 0;
+    for (const { beginNs, endNs, lost } of this.#busy) {
+      if (beginNs < untilNs && fromNs < endNs) {
+        const overlapNs = Math.min(endNs, untilNs) - Math.max(beginNs, fromNs);
+        totalNs += lost * overlapNs;
+      }
+    }
+    return totalNs;
   }
 
   /**
@@ -128,5 +130,6 @@ function describeWorstDelay(
     return [];
   }
   const [host, delayMs] = worst;
-  return [`${template.replace('%s', `${(delayMs / 1000).toFixed(1)} s`)} (${host})`];
+  const delay = `${(delayMs / 1000).toFixed(1)} s`;
+  return [`${template.replace('%s', delay)} (${host})`];
 }

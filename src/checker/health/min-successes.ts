@@ -43,13 +43,15 @@ export function requireMinSuccesses(
 ): CheckerResult {
   const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };
   const target = Math.min(minSuccesses, minSuccessesPerSecond * seconds, (rate * seconds) / 2);
-  const needed = Math.max(minSuccessRatio * attempted, isMachineTooBusy ? target : Math.min(target, attempted / 2));
+  const minimum = isMachineTooBusy ? target : Math.min(target, attempted / 2);
+  const needed = Math.max(minSuccessRatio * attempted, minimum);
   if (progress.valid !== true || answered >= needed) {
     return progress;
   }
 
   const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
-  const reason = `only ${answered} of ${attempted} operations sent under load succeeded${duration}, too few for a verdict`;
+  const count = `${answered} of ${attempted} operations`;
+  const reason = `only ${count} sent under load succeeded${duration}, too few for a verdict`;
   return { ...progress, valid: 'unknown', reason };
 }
 
@@ -60,11 +62,12 @@ export function requireMinSuccesses(
 export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overview: Overview): CheckerResult {
   const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
   const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
+  // The requested rate is unknown, so it must not lower the minimum.
   const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
   const { valid, reason } = requireMinSuccesses({ ...sanityResult, stats: { attempted, answered } }, load);
 
   const neverSucceeded = [...byFunction].find(
-    ([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= minFailedAttempts,
+    ([f, { ok, fail, info }]) => ok === 0 && !declined.has(f) && fail + info >= minFailedAttempts,
   );
   if (valid !== true || neverSucceeded === undefined) {
     return { ...sanityResult, valid, reason };

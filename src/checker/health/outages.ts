@@ -112,6 +112,7 @@ function slowPeriods(requests: RequestTimes, served: Float64Array): Period[] {
     const last = periods.at(-1);
     const count = (last?.served ?? 0) + servedSinceLast;
     const followsLast = last?.hasEnded === true && fromNs - last.toNs <= maxReliefNs;
+    // Join the two if the whole still averages at most one result per long gap.
     if (followsLast && count * longGapNs <= toNs - last.fromNs) {
       periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served: count, hasEnded };
     } else {
@@ -121,7 +122,7 @@ function slowPeriods(requests: RequestTimes, served: Float64Array): Period[] {
   };
 
   let next = 0;
-  for (const [beginNs, endNs] of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
+  for (const { beginNs, endNs } of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
     let fromNs = beginNs;
     servedSinceLast = 0;
     for (; next < served.length && served[next]! <= endNs; next++) {
@@ -141,16 +142,24 @@ function slowPeriods(requests: RequestTimes, served: Float64Array): Period[] {
 export function withPauses(faults: readonly FaultRecord[], requests: RequestTimes): FaultRecord[] {
   const served = Float64Array.from(requests.served).sort();
   return faults.map((fault) => {
-    const after = (time: number): number => binarySearch(0, served.length, (index) => served[index]! > time);
-    const around = served.subarray(Math.max(0, after(fault.startTime) - 1), after(endOf(fault)) + 1);
-    if (around.length < 2) {
-      return fault;
-    }
-    return {
-      ...fault,
-      longestPauseNs: around.reduce((max, time, i) => Math.max(max, time - (around[i - 1] ?? time)), 0),
-    };
+    // The results during the fault, plus the last one before it and the first one after it.
+    const lastBefore = Math.max(0, countUpTo(served, fault.startTime) - 1);
+    const firstAfter = countUpTo(served, endOf(fault));
+    const around = served.subarray(lastBefore, firstAfter + 1);
+    return around.length < 2 ? fault : { ...fault, longestPauseNs: longestGapNs(around) };
   });
+}
+
+function countUpTo(sortedNs: Float64Array, timeNs: number): number {
+  return binarySearch(0, sortedNs.length, (index) => sortedNs[index]! > timeNs);
+}
+
+function longestGapNs(sortedNs: Float64Array): number {
+  let longestNs = 0;
+  for (let i = 1; i < sortedNs.length; i++) {
+    longestNs = Math.max(longestNs, sortedNs[i]! - sortedNs[i - 1]!);
+  }
+  return longestNs;
 }
 
 /**
@@ -163,22 +172,30 @@ function usualThroughput(served: Float64Array): number {
     const second = Math.floor(time / 1e9);
     counts.set(second, (counts.get(second) ?? 0) + 1);
   }
+  // If nothing was served, use the throughput at which a gap of one second is long.
   return quantile(Float64Array.from(counts.values()).sort(), 0.75) ?? 1 / maxServedShare;
+}
+
+interface BusyPeriod {
+  readonly beginNs: number;
+  endNs: number;
 }
 
 /**
  * Splits the run wherever no request was pending for longer than `idleNs`, because a pause of the
  * clients is no outage.
  */
-function busyPeriods({ began, ended }: RequestTimes, idleNs: number): [beginNs: number, endNs: number][] {
+function busyPeriods({ began, ended }: RequestTimes, idleNs: number): BusyPeriod[] {
+  // The nth beginning and the nth end may be of different requests. Still, nothing is pending
+  // exactly when the nth end precedes the next beginning.
   const ends = Float64Array.from(ended).sort();
-  const periods: [number, number][] = [];
+  const periods: BusyPeriod[] = [];
   for (const [index, beginNs] of Float64Array.from(began).sort().entries()) {
     const last = periods.at(-1);
-    if (last !== undefined && beginNs - last[1] <= idleNs) {
-      last[1] = ends[index]!;
+    if (last !== undefined && beginNs - last.endNs <= idleNs) {
+      last.endNs = ends[index]!;
     } else {
-      periods.push([beginNs, ends[index]!]);
+      periods.push({ beginNs, endNs: ends[index]! });
     }
   }
   return periods;
@@ -212,7 +229,8 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
 
   const sentences = ofFault.map((outage) => {
     const others = outage.faults.filter((other) => other !== index);
-    return `${describeOutage(outage)}${others.length === 0 ? '' : `, shared with ${nameFaults(faults, others)}`}.`;
+    const sharedNote = others.length === 0 ? '' : `, shared with ${nameFaults(faults, others)}`;
+    return `${describeOutage(outage)}${sharedNote}.`;
   });
   return [...sentences, describeRecovery(fault, last)].join(' ');
 }
@@ -249,9 +267,8 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
       continue;
     }
 
-    const isLost =
-      active.some(({ leavesQuorum }) => !leavesQuorum) ||
-      2 * affectedNodes(active).size >= (fault.nodeCount ?? Number.POSITIVE_INFINITY);
+    const hitsHalf = fault.nodeCount !== undefined && 2 * affectedNodes(active).size >= fault.nodeCount;
+    const isLost = hitsHalf || active.some(({ leavesQuorum }) => !leavesQuorum);
     answer = `${isLost ? 'no' : 'uncertain'}, together with ${nameFaults(faults, others)}`;
     if (isLost) {
       break;

@@ -26,11 +26,36 @@ export const defaultMaxOutageMs = 3000;
  */
 const minFailuresPerOutage = 3;
 
+const maxCitedFailures = 10;
+
 /**
  * Error codes that a healthy system uses to refuse an operation, because it found a different value
  * or another client holds the lock.
  */
 const declinedCodes: readonly string[] = ['cas-mismatch', 'held', 'declined'];
+
+/**
+ * A client operation that counts as evidence for or against progress. Operations that a node can
+ * serve without contacting other nodes do not count.
+ */
+interface Attempt {
+  readonly invocation: Operation;
+  readonly beginNs: number;
+  /** The completion time, or Infinity if the operation never completed. */
+  readonly endNs: number;
+  /**
+   * `refused` means that the system is working but declined the request, for example because
+   * another client holds the lock. `denied` means that the operation failed in some other way or
+   * has an unknown outcome. `unsent` means that nothing was sent to the system.
+   */
+  readonly outcome: 'succeeded' | 'refused' | 'denied' | 'unsent';
+  readonly error: Operation['error'];
+  /**
+   * The last node asked, if the outcome is unknown. An operation that hung because a `NotLeader`
+   * took it to a faulted node proves no outage.
+   */
+  readonly hungAt: string | undefined;
+}
 
 /**
  * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports
@@ -110,7 +135,8 @@ function describeExcusedOutage(
   for (const window of windows) {
     const outage = longestOutage(window, attempts, maxOutageNs);
     if (outage !== null) {
-      return `${describeOutage(outage, window).sentence.slice(0, -1)}, but ${excuse}`;
+      const withoutPeriod = describeOutage(outage, window).sentence.slice(0, -1);
+      return `${withoutPeriod}, but ${excuse}`;
     }
   }
   return null;
@@ -177,34 +203,15 @@ function countServed(window: HealthyWindow, attempts: readonly Attempt[]): numbe
   }
   const requests = attempts.filter(
     ({ invocation, beginNs }) =>
-      beginNs > window.beginNs && beginNs < window.endNs && !window.hit.has(invocation.node ?? ''),
+      beginNs > window.beginNs && beginNs < window.endNs && !isFaulted(window, invocation.node),
   );
   const answered = requests.filter((attempt) => isServedIn(window, attempt));
   const kinds = new Set(answered.map(({ invocation }) => invocation.f));
   return requests.every(({ invocation }) => kinds.has(invocation.f)) ? answered.length : 0;
 }
 
-/**
- * A client operation that counts as evidence for or against progress. Operations that a node can
- * serve without contacting other nodes do not count.
- */
-interface Attempt {
-  readonly invocation: Operation;
-  readonly beginNs: number;
-  /** The completion time, or Infinity if the operation never completed. */
-  readonly endNs: number;
-  /**
-   * `refused` means that the system is working but declined the request, for example because
-   * another client holds the lock. `denied` means that the operation failed in some other way or
-   * has an unknown outcome. `unsent` means that nothing was sent to the system.
-   */
-  readonly outcome: 'succeeded' | 'refused' | 'denied' | 'unsent';
-  readonly error: Operation['error'];
-  /**
-   * The last node asked, if the outcome is unknown. An operation that hung because a `NotLeader`
-   * took it to a faulted node proves no outage.
-   */
-  readonly hungAt: string | undefined;
+function isFaulted({ hit }: HealthyWindow, node: string | undefined): boolean {
+  return node !== undefined && hit.has(node);
 }
 
 function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
@@ -224,20 +231,19 @@ function withoutLockWaits(attempts: readonly Attempt[], maxOutageNs: number): At
   const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
   return attempts.filter(({ invocation: { f, key, value }, beginNs, endNs, outcome }) => {
     const holder = holders.get(key);
-    const isUnknown = outcome === 'denied' || (f === 'release' && outcome === 'unsent');
-    if (f === 'acquire') {
-      if (isUnknown && holder !== undefined && beginNs < holder.untilNs) {
-        return false;
-      }
-      if (outcome === 'succeeded') {
-        holders.set(key, { owner: value, untilNs: Number.POSITIVE_INFINITY });
-      }
+    // An unanswered acquire may have taken the lock, and such a release may not have freed it.
+    const mayLeaveLockHeld = outcome === 'denied' || (f === 'release' && outcome === 'unsent');
+    const isHeld = holder !== undefined && beginNs < holder.untilNs;
+    if (f === 'acquire' && outcome === 'denied' && isHeld) {
+      return false;
     }
-    if (f === 'release' && holder?.owner === value) {
-      holders.delete(key);
-    }
-    if (isUnknown && (f === 'acquire' || f === 'release')) {
+
+    if (mayLeaveLockHeld && (f === 'acquire' || f === 'release')) {
       holders.set(key, { owner: value, untilNs: endNs + maxOutageNs });
+    } else if (f === 'acquire' && outcome === 'succeeded') {
+      holders.set(key, { owner: value, untilNs: Number.POSITIVE_INFINITY });
+    } else if (f === 'release' && holder?.owner === value) {
+      holders.delete(key);
     }
     return true;
   });
@@ -294,7 +300,7 @@ function longestOutage(
 ): Outage | null {
   const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
   const reachedHealthyNode = ({ invocation, hungAt }: Attempt): boolean =>
-    !window.hit.has(invocation.node ?? '') && !window.hit.has(hungAt ?? '');
+    !isFaulted(window, invocation.node) && !isFaulted(window, hungAt);
   const isTooLong = ({ beginNs, endNs }: Gap): boolean =>
     endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs;
 
@@ -327,7 +333,7 @@ function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[
     .map(({ endNs }) => endNs)
     .sort((a, b) => a - b);
   const limits = [window.beginNs, ...responseTimes, window.endNs];
-  return limits.slice(1).map((endNs, index) => ({ beginNs: limits[index] ?? window.beginNs, endNs }));
+  return limits.slice(1).map((endNs, index) => ({ beginNs: limits[index]!, endNs }));
 }
 
 /**
@@ -342,7 +348,9 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOut
   if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) {
     return false;
   }
-  return endNs > gap.endNs ? gap.endNs - beginNs > maxOutageNs / 5 : !isResponse(outcome);
+  const outlastsGap = endNs > gap.endNs;
+  const electionTimeoutNs = maxOutageNs / 5;
+  return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isResponse(outcome);
 }
 
 function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: HealthyWindow) {
@@ -350,11 +358,11 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
   const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
   const faultContext =
     faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
+  const period = `${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}`;
+  const failures = `${plural(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response`;
   return {
-    sentence:
-      `No ${f} succeeded for ${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}, ${faultContext}: ` +
-      `${plural(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response.`,
-    operations: denied.slice(0, 10).map(({ invocation }) => invocation.index),
+    sentence: `No ${f} succeeded for ${period}, ${faultContext}: ${failures}.`,
+    operations: denied.slice(0, maxCitedFailures).map(({ invocation }) => invocation.index),
     nodes,
     details: { f, beginNs, endNs, denied: denied.length },
   };
@@ -368,6 +376,7 @@ function describeLastReports(history: readonly Operation[], endNs: number): stri
   const reports = eventsOf(history, 'node-role').flatMap(({ time = 0, value }) =>
     time > endNs ? [] : [{ ...value, time }],
   );
+  // A later report of a node replaces its earlier one in the map.
   const last = [...new Map(reports.map((report) => [report.node, report])).values()];
   const parts = last.map((report) => `${report.node} at ${formatElapsed(report.time)}: ${describeRole(report)}`).sort();
   return last.some(({ term }) => term !== null) ? ` Status of ${parts.join('; ')}.` : '';

@@ -30,6 +30,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     const anomaly = { kind: 'no-recovery', sentence, operations: [recovery.index], nodes: crashLooping };
     return { valid: false, reason: sentence, anomalies: [anomaly], stats: statsOf(value) };
   }
+  // A time of null means "not within the timeout".
   if (silentNodes(value).length > 0 || value.membersAfterMs === null) {
     return failedRecovery(history, recovery, machine);
   }
@@ -37,7 +38,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   // A node that declines every operation may be right to do so (as with "sold out"), or may be
   // stuck. The history cannot tell which.
   if (declining.length > 0) {
-    const reason = `${formatList(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
+    const nodes = formatList(declining.toSorted());
+    const reason = `${nodes} declined every operation after the faults, so it is not known whether writes work again`;
     return { valid: 'unknown', reason, anomalies: [], stats: statsOf(value) };
   }
   return successfulRecovery(history, value, machine);
@@ -194,6 +196,7 @@ function sharedError([first, ...others]: readonly UnresponsiveNode[]): string | 
 
 type States = NonNullable<RecoveryValue['states']>;
 
+/** Of the nodes that claim to lead, returns the one with the highest term. */
 function findLeader(states: States): (ReportedState & { readonly id: string }) | undefined {
   const leaders = Object.entries(states).flatMap(([id, state]) => (state?.isLeader ? [{ id, ...state }] : []));
   return leaders.toSorted((a, b) => (b.term ?? 0) - (a.term ?? 0))[0];
@@ -204,13 +207,16 @@ function findLeader(states: States): (ReportedState & { readonly id: string }) |
  * with n1 (incoming) and n2 (outgoing)`. Returns null if there was none.
  */
 function describeMembershipChange({ membersAfterMs, states = {} }: RecoveryValue): string | null {
-  const { id, members = [] } = findLeader(states) ?? {};
-  const changing = members.filter(({ role }) => !['voter', 'learner'].includes(role));
+  const leader = findLeader(states);
+  if (leader?.members === undefined) {
+    return null;
+  }
+  const changing = leader.members.filter(({ role }) => !['voter', 'learner'].includes(role));
   if (membersAfterMs !== null || changing.length === 0) {
     return null;
   }
   const roles = changing.map((member) => `${member.id} (${member.role})`);
-  return `the leader ${id} had not finished a membership change, with ${formatList(roles)}`;
+  return `the leader ${leader.id} had not finished a membership change, with ${formatList(roles)}`;
 }
 
 /**
@@ -241,7 +247,8 @@ function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNo
   const nodesByError = new Map<string, string[]>();
   for (const [node, { error, output }] of Object.entries(unresponsive)) {
     const line = lastOutputLine(output);
-    addToList(nodesByError, `${error}. ${line === null ? 'No output' : `Last output: ${line}`}.`, node);
+    const lastOutput = line === null ? 'No output' : `Last output: ${line}`;
+    addToList(nodesByError, `${error}. ${lastOutput}.`, node);
   }
   return [...nodesByError].map(([error, nodes]) => `The last error of ${formatList(nodes.sort())}: ${error}`);
 }
@@ -251,19 +258,25 @@ function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNo
  * cluster of n1, n2 and n3; n2 did not respond.`
  */
 function describeStates(states: States): readonly string[] {
-  const parts = Object.entries(states).map(([node, state]) => {
-    if (state === null) {
-      return `${node} did not respond`;
-    }
-    const { term, lastIndex, commitIndex, members } = state;
-    const commit = commitIndex === undefined ? '' : `, with commit index ${commitIndex}`;
-    const log =
-      lastIndex === undefined ? commit : `, with ${lastIndex} entries, ${commitIndex ?? 'an unknown number'} committed`;
-    const roles = members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];
-    const group = roles.length === 0 ? '' : `, in a cluster of ${formatList(roles)}`;
-    return `${node} ${describeLeadership(state)}${term ? ` in term ${term}` : ''}${log}${group}`;
-  });
+  const parts = Object.entries(states).map(([node, state]) => `${node} ${describeState(state)}`);
   return parts.length === 0 ? [] : [`At the end ${parts.join('; ')}.`];
+}
+
+function describeState(state: ReportedState | null): string {
+  if (state === null) {
+    return 'did not respond';
+  }
+  const term = state.term ? ` in term ${state.term}` : '';
+  const roles = state.members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];
+  const cluster = roles.length === 0 ? '' : `, in a cluster of ${formatList(roles)}`;
+  return `${describeLeadership(state)}${term}${describeLog(state)}${cluster}`;
+}
+
+function describeLog({ lastIndex, commitIndex }: ReportedState): string {
+  if (lastIndex !== undefined) {
+    return `, with ${lastIndex} entries, ${commitIndex ?? 'an unknown number'} committed`;
+  }
+  return commitIndex === undefined ? '' : `, with commit index ${commitIndex}`;
 }
 
 function describeLeadership({ isLeader, leader }: ReportedState): string {

@@ -68,7 +68,7 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   const expected = expectations(first, filterCalls(calls, 'transfer'), options);
   const findings = new AnomalyCollector();
   for (const balances of reads) {
-    checkBalances(balances, expected, findings);
+    checkReadAlone(balances, expected, findings);
   }
 
   // Reads that may not be stale must also match the transfers since the first read.
@@ -76,7 +76,12 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, { linearizable });
   const freshReads = linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads;
   const checked = freshReads.filter(({ invocation }) => invocation.index > first.read.completion.index);
-  const problems = wrongBalances(checked, filterCalls(calls, 'transfer'), first, new Set(convergence.reads));
+  const problems = compareReadsWithTransfers(
+    checked,
+    filterCalls(calls, 'transfer'),
+    first,
+    new Set(convergence.reads),
+  );
   if (findings.total === 0) {
     convergence.checkStates((read) => problems.get(read), formatBalances);
   }
@@ -118,6 +123,7 @@ function expectations(first: Balances, transfers: readonly Pair[], options: Bank
   });
   return {
     first: first.read,
+    // Adding 0 makes a small bigint comparable to a number.
     total: options.total === undefined ? first.total : addExact(options.total, 0),
     isTotalGiven: options.total !== undefined,
     accounts: new Set(options.accounts ?? [...first.balances.keys(), ...transferred]),
@@ -153,11 +159,16 @@ function parseBalances(read: Success): Balances {
   return { read, balances, total };
 }
 
+/** An account that is omitted, or has a nil balance, counts as empty. */
+function balanceOf(balances: Balances['balances'], account: string): Numeric {
+  return balances.get(account) ?? 0;
+}
+
 /**
  * Checks the balances returned by one read. Reports at most one anomaly, because any others would
  * be consequences of the first.
  */
-function checkBalances({ read, balances, total }: Balances, expected: Expected, findings: AnomalyCollector): void {
+function checkReadAlone({ read, balances, total }: Balances, expected: Expected, findings: AnomalyCollector): void {
   const { index } = read.completion;
   const unknownAccounts = [...balances.keys()].filter((account) => !expected.accounts.has(account));
   const nilAccounts = accountsWhere(balances, (balance) => balance === null);
@@ -166,7 +177,7 @@ function checkBalances({ read, balances, total }: Balances, expected: Expected, 
   if (unknownAccounts.length > 0) {
     findings.add('unexpected-account', index, () => ({
       sentence: `A read shows ${formatAccounts(unknownAccounts)}, which should not exist (operation #${index}).`,
-      operations: sortedIndices(index, ...(expected.first === read ? [] : [expected.first.completion.index])),
+      operations: sortedIndices(index, expected.first.completion.index),
       details: { accounts: unknownAccounts },
     }));
   } else if (nilAccounts.length > 0) {
@@ -176,7 +187,7 @@ function checkBalances({ read, balances, total }: Balances, expected: Expected, 
       details: { accounts: nilAccounts },
     }));
   } else if (total !== expected.total) {
-    findings.add('wrong-total', index, () => wrongTotal(read, total, expected));
+    findings.add('wrong-total', index, () => describeWrongTotal(read, total, expected));
   } else if (negative.length > 0 && !expected.negativeBalances) {
     findings.add('negative-balance', index, () => ({
       sentence: `A read shows a negative balance for ${formatAccounts(negative)} (operation #${index}).`,
@@ -184,6 +195,29 @@ function checkBalances({ read, balances, total }: Balances, expected: Expected, 
       details: { balances: Object.fromEntries(negative.map((account) => [account, balances.get(account)])) },
     }));
   }
+}
+
+function accountsWhere(
+  balances: Balances['balances'],
+  condition: (balance: Numeric | null) => boolean,
+): readonly string[] {
+  return [...balances].filter(([, balance]) => condition(balance)).map(([account]) => account);
+}
+
+function formatAccounts(accounts: readonly string[]): string {
+  return `${accounts.length === 1 ? 'account' : 'accounts'} ${formatList(accounts)}`;
+}
+
+function describeWrongTotal(read: Success, total: Numeric, { first, total: expected, isTotalGiven }: Expected) {
+  const { index } = read.completion;
+  const source = isTotalGiven
+    ? `and it should be ${expected}`
+    : `and that of the first read is ${expected} (operation #${first.completion.index})`;
+  return {
+    sentence: `The total of a read is ${total} (operation #${index}), ${source}.`,
+    operations: isTotalGiven ? [index] : sortedIndices(index, first.completion.index),
+    details: { total, expected },
+  };
 }
 
 interface Transfers {
@@ -209,9 +243,13 @@ function changesOf({ invocation }: Pair): Changes {
   ];
 }
 
+function inverseOf(changes: Changes): Changes {
+  return changes.map(([account, change]) => [account, -change]);
+}
+
 function apply(changes: Changes, balances: Map<string, Numeric>): void {
   for (const [account, change] of changes) {
-    balances.set(account, addExact(balances.get(account) ?? 0, change));
+    balances.set(account, addExact(balanceOf(balances, account), change));
   }
 }
 
@@ -225,7 +263,7 @@ function formatBalances(read: Success): string {
  * Returns an anomaly for each read whose balances the transfers cannot explain. Reads in `finals`
  * are checked exactly, others only against bounds.
  */
-function wrongBalances(
+function compareReadsWithTransfers(
   reads: readonly Success[],
   calls: readonly Pair[],
   first: Balances,
@@ -244,7 +282,7 @@ function wrongBalances(
       apply(changesOf(transfer), balances);
     }
     const transfers = { balances, possible: possible.map(changesOf) };
-    const anomaly = wrongBalance(read, transfers, { isFinal: finals.has(read) });
+    const anomaly = findWrongBalance(read, transfers, { isFinal: finals.has(read) });
     if (anomaly !== null) {
       anomalies.set(read, anomaly);
     }
@@ -252,7 +290,11 @@ function wrongBalances(
   return anomalies;
 }
 
-function wrongBalance(read: Success, transfers: Transfers, { isFinal }: { readonly isFinal: boolean }): Anomaly | null {
+function findWrongBalance(
+  read: Success,
+  transfers: Transfers,
+  { isFinal }: { readonly isFinal: boolean },
+): Anomaly | null {
   const observed = parseBalances(read).balances;
   const accounts = isFinal ? unexplainedAccounts(observed, transfers) : outOfBounds(observed, transfers);
   const [account] = accounts;
@@ -263,16 +305,18 @@ function wrongBalance(read: Success, transfers: Transfers, { isFinal }: { readon
   const { index } = read.completion;
   const { lower, upper } = boundsOf(account, transfers);
   const expected = lower === upper ? `${lower}` : `between ${lower} and ${upper}`;
-  const found = observed.get(account) ?? 0;
+  const found = balanceOf(observed, account);
   const contrast = isFinal ? 'in the end, but a final read' : 'by then, but a read';
+  const indeterminate = plural(transfers.possible.length, 'indeterminate one');
   const problem =
     found < lower || found > upper
       ? `According to the acknowledged transfers, account ${account} has ${expected} ${contrast} shows ${found}`
-      : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${plural(transfers.possible.length, 'indeterminate one')}`;
+      : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${indeterminate}`;
   const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
 
+  // The total distance from the expected balances tells a run whether the nodes are catching up.
   const difference = (name: string): number =>
-    Math.abs(Number(transfers.balances.get(name) ?? 0) - Number(observed.get(name) ?? 0));
+    Math.abs(Number(balanceOf(transfers.balances, name)) - Number(balanceOf(observed, name)));
   const missing = accounts.reduce((sum, name) => sum + difference(name), 0);
   return { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } };
 }
@@ -290,7 +334,7 @@ const maxUncertainTransfers = 24;
 function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly string[] {
   return [...new Set([...read.keys(), ...transfers.balances.keys()])].filter((account) => {
     const { lower, upper } = boundsOf(account, transfers);
-    const balance = read.get(account) ?? 0;
+    const balance = balanceOf(read, account);
     return balance < lower || balance > upper;
   });
 }
@@ -311,13 +355,14 @@ function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): 
   // explained if the two sets of results overlap.
   const half = Math.ceil(possible.length / 2);
   const firstHalfSums = new Set(subsetSums(accounts, balances, possible.slice(0, half)));
-  const others = possible.slice(half).map((changes) => changes.map(([account, change]) => [account, -change] as const));
-  return subsetSums(accounts, read, others).some((sums) => firstHalfSums.has(sums)) ? [] : accounts;
+  const undoneSecondHalf = possible.slice(half).map(inverseOf);
+  const isExplained = subsetSums(accounts, read, undoneSecondHalf).some((sums) => firstHalfSums.has(sums));
+  return isExplained ? [] : accounts;
 }
 
 /** Returns the balances that result from each subset of the transfers, encoded as strings. */
 function subsetSums(accounts: readonly string[], start: Balances['balances'], transfers: readonly Changes[]): string[] {
-  let sums = [new Map(accounts.map((account) => [account, start.get(account) ?? 0]))];
+  let sums = [new Map(accounts.map((account) => [account, balanceOf(start, account)]))];
   for (const changes of transfers) {
     const applied = sums.map((before) => {
       const after = new Map(before);
@@ -331,7 +376,7 @@ function subsetSums(accounts: readonly string[], start: Balances['balances'], tr
 
 /** Returns an account's lowest and highest possible final balance, given the transfers. */
 function boundsOf(account: string, { balances, possible }: Transfers): { lower: Numeric; upper: Numeric } {
-  let lower = balances.get(account) ?? 0;
+  let lower = balanceOf(balances, account);
   let upper = lower;
   for (const [, change] of possible.flat().filter(([changed]) => changed === account)) {
     if (change < 0) {
@@ -341,27 +386,4 @@ function boundsOf(account: string, { balances, possible }: Transfers): { lower: 
     }
   }
   return { lower, upper };
-}
-
-function accountsWhere(
-  balances: Balances['balances'],
-  condition: (balance: Numeric | null) => boolean,
-): readonly string[] {
-  return [...balances].filter(([, balance]) => condition(balance)).map(([account]) => account);
-}
-
-function formatAccounts(accounts: readonly string[]): string {
-  return `${accounts.length === 1 ? 'account' : 'accounts'} ${formatList(accounts)}`;
-}
-
-function wrongTotal(read: Success, total: Numeric, { first, total: expected, isTotalGiven }: Expected) {
-  const { index } = read.completion;
-  const source = isTotalGiven
-    ? `and it should be ${expected}`
-    : `and that of the first read is ${expected} (operation #${first.completion.index})`;
-  return {
-    sentence: `The total of a read is ${total} (operation #${index}), ${source}.`,
-    operations: sortedIndices(index, ...(isTotalGiven ? [] : [first.completion.index])),
-    details: { total, expected },
-  };
 }

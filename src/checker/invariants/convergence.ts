@@ -56,6 +56,7 @@ export class Convergence {
   missing = 0;
   readonly #byNode = new Map<string, Success[]>();
   readonly #unreadNodes: readonly string[];
+  /** When the final reads began, or 0 if the history does not say. */
   readonly #startNs: number;
   /**
    * The reason why data missing from the final reads may be late rather than lost, or undefined if
@@ -72,10 +73,8 @@ export class Convergence {
     findings: AnomalyCollector,
     options: ConvergenceOptions,
   ) {
-    // A run waits again after its final restart. Only the last wait counts.
-    const waits = history.filter((operation) => isEvent(operation, 'convergence'));
-    const [start, end] = waits.slice(waits.findLastIndex(({ type }) => type === 'invoke'));
-    const fromIndex = Math.min(recoveryIndex(history), start?.index ?? Number.POSITIVE_INFINITY);
+    const wait = lastWait(history);
+    const fromIndex = Math.min(recoveryIndex(history), wait?.start.index ?? Number.POSITIVE_INFINITY);
     const restartIndex = finalRestartIndex(history);
     const finals = reads.filter((read) => read.invocation.index > (isMarkedFinal(read) ? restartIndex : fromIndex));
     this.reads = finals.filter(isOk);
@@ -88,13 +87,13 @@ export class Convergence {
     const nodes = new Set(finals.flatMap(({ invocation }) => invocation.node ?? []));
     this.#unreadNodes = [...nodes].filter((node) => !this.#byNode.has(node));
 
-    this.mustAgree = start !== undefined;
-    this.#startNs = (start ?? finals[0]?.invocation)?.time ?? 0;
+    this.mustAgree = wait !== null;
+    const firstEvent = wait?.start ?? finals[0]?.invocation;
+    this.#startNs = firstEvent?.time ?? 0;
     if (options.eventual === true && this.reads.length === 0) {
       this.#inconclusiveReason = 'no final read succeeded';
-    } else if (start !== undefined) {
-      const outcome = end !== undefined && isEventEnd(end, 'convergence') ? end.value : 'interrupted';
-      this.#inconclusiveReason = inconclusive[outcome];
+    } else if (wait !== null) {
+      this.#inconclusiveReason = inconclusive[wait.outcome];
     }
     this.#isLinearizable = options.linearizable === true;
     this.#findings = findings;
@@ -106,6 +105,7 @@ export class Convergence {
    */
   report(kind: string, mark: number | undefined, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
+    // A linearizable system must never be late, so the length of the wait does not excuse it.
     const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
     if (isProven) {
       this.#findings.add(kind, mark, describe);
@@ -136,7 +136,7 @@ export class Convergence {
    */
   checkStates(findAnomaly: (read: Success) => Anomaly | undefined, formatState: (read: Success) => string): void {
     const problems = this.last.map((read) => findAnomaly(read));
-    const correct = this.last[problems.indexOf(undefined)];
+    const correct = this.last.find((_, index) => problems[index] === undefined);
     if (correct === undefined) {
       // No node has the right value, so this is one anomaly of the system, not a lagging node.
       const [problem] = problems;
@@ -187,13 +187,29 @@ export class Convergence {
   }
 }
 
+/**
+ * Returns the run's wait for convergence, if any. A run waits again after its final restart, and
+ * only the last wait counts.
+ */
+function lastWait(
+  history: readonly Operation[],
+): { readonly start: Operation; readonly outcome: ConvergenceOutcome } | null {
+  const events = history.filter((operation) => isEvent(operation, 'convergence'));
+  const lastStart = events.findLastIndex(({ type }) => type === 'invoke');
+  const [start, end] = events.slice(lastStart);
+  if (start === undefined) {
+    return null;
+  }
+  return { start, outcome: end !== undefined && isEventEnd(end, 'convergence') ? end.value : 'interrupted' };
+}
+
 /** When the read after a node's last incomplete one began, or 0 if there is no such read. */
 function caughtUpAtNs(reads: readonly Success[], isComplete: (read: Success) => boolean): number {
   const lastIncomplete = reads.findLastIndex((read) => !isComplete(read));
   return lastIncomplete < 0 ? 0 : (reads[lastIncomplete + 1]?.invocation.time ?? 0);
 }
 
-/** How much an anomaly adds to `Convergence.missing`. */
+/** How much an anomaly adds to `Convergence.missing`: its `details.missing`, or else 1. */
 function missingAmount({ details }: Omit<Anomaly, 'kind'>): number {
   return Number(details?.['missing']) || 1;
 }

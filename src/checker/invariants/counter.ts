@@ -77,6 +77,7 @@ export function checkCounter(history: readonly Operation[], options: CounterOpti
     }
     const isTooLow = countOf(read) < requiredBounds(read).lower;
     if (isTooLow && lastReads.includes(read)) {
+      // This makes a run repeat its final reads.
       convergence.missing++;
     }
     const note =
@@ -142,23 +143,14 @@ const maxSums = { finalRead: 65_536, otherRead: 32 };
  */
 function impossibleSums(reads: readonly Success[], { calls, initial }: Additions, lastReads: readonly Success[]) {
   const anomalies = new Map<Success, Anomaly>();
-  const amountOf = ({ invocation }: Pair) => invocation.value as Numeric;
   let certain = initial;
   for (const { read, acknowledged, possible } of updatesByRead(reads, calls)) {
     certain = acknowledged.map(amountOf).reduce(addExact, certain);
     const max = lastReads.includes(read) ? maxSums.finalRead : maxSums.otherRead;
 
-    // Enumerate the sums until one matches. Adding 0 makes a small bigint comparable to a number.
+    // Adding 0 makes a small bigint comparable to a number.
     const found = addExact(countOf(read), 0);
-    const sums = new Set([addExact(certain, 0)]);
-    for (const addition of possible) {
-      if (sums.has(found) || sums.size > max) {
-        break;
-      }
-      for (const sum of [...sums]) {
-        sums.add(addExact(sum, amountOf(addition)));
-      }
-    }
+    const sums = enumerateSums(addExact(certain, 0), possible, { target: found, max });
     // The order of floating-point additions changes their sum slightly, so only integers are
     // compared exactly.
     if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) {
@@ -166,10 +158,35 @@ function impossibleSums(reads: readonly Success[], { calls, initial }: Additions
     }
 
     const { index } = read.completion;
-    const sentence = `A read returned ${found} (operation #${index}), but ${certain} had definitely been added, and no subset of ${plural(possible.length, 'other addition')} makes up the difference.`;
+    const observed = `A read returned ${found} (operation #${index})`;
+    const shortfall = `no subset of ${plural(possible.length, 'other addition')} makes up the difference`;
+    const sentence = `${observed}, but ${certain} had definitely been added, and ${shortfall}.`;
     anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
   }
   return anomalies;
+}
+
+/** Adds each subset of the additions to `base`. Stops at the `target`, or beyond `max` sums. */
+function enumerateSums(
+  base: Numeric,
+  additions: readonly Pair[],
+  { target, max }: { readonly target: Numeric; readonly max: number },
+): Set<Numeric> {
+  const sums = new Set([base]);
+  for (const addition of additions) {
+    if (sums.has(target) || sums.size > max) {
+      break;
+    }
+    for (const sum of [...sums]) {
+      sums.add(addExact(sum, amountOf(addition)));
+    }
+  }
+  return sums;
+}
+
+/** The constructor of `Additions` has checked that the value is a number. */
+function amountOf({ invocation }: Pair): Numeric {
+  return invocation.value as Numeric;
 }
 
 interface Bounds {
@@ -235,9 +252,11 @@ class Additions {
   bounds({ invocation, completion }: Success, freshness: Freshness): Bounds {
     const certainIncrements = freshness === 'stale' ? 0 : this.#acknowledged.incrementsBefore(invocation.index);
     const certainDecrements = freshness === 'stale' ? 0 : this.#acknowledged.decrementsBefore(invocation.index);
+    const possibleDecrements = this.#invoked.decrementsBefore(completion.index);
+    const possibleIncrements = this.#invoked.incrementsBefore(completion.index);
     return {
-      lower: addExact(this.initial, addExact(certainIncrements, this.#invoked.decrementsBefore(completion.index))),
-      upper: addExact(this.initial, addExact(this.#invoked.incrementsBefore(completion.index), certainDecrements)),
+      lower: addExact(this.initial, addExact(certainIncrements, possibleDecrements)),
+      upper: addExact(this.initial, addExact(possibleIncrements, certainDecrements)),
       certain: addExact(certainIncrements, certainDecrements),
     };
   }
@@ -285,9 +304,12 @@ function runningSum(additions: readonly Addition[]): (index: number) => Numeric 
   const sorted = additions.toSorted((a, b) => a.index - b.index);
   const sums: Numeric[] = [0];
   for (const { amount } of sorted) {
-    sums.push(addExact(sums.at(-1) ?? 0, amount));
+    sums.push(addExact(sums.at(-1)!, amount));
   }
-  return (index) => sums[binarySearch(0, sorted.length, (entry) => (sorted[entry]?.index ?? 0) >= index)] ?? 0;
+  return (index) => {
+    const countBefore = binarySearch(0, sorted.length, (entry) => sorted[entry]!.index >= index);
+    return sums[countBefore]!;
+  };
 }
 
 function checkBounds(read: Success, additions: Additions, freshness: Freshness): Anomaly | undefined {
@@ -300,9 +322,10 @@ function checkBounds(read: Success, additions: Additions, freshness: Freshness):
 
   const { invocation, completion } = read;
   const isTooHigh = found > upper;
+  const certainty = `${certain} had definitely been added before it began (operation #${invocation.index})`;
   const limit = isTooHigh
     ? `at most ${upper} was possible, because no more had been requested before it ended`
-    : `at least ${lower} was expected, because ${certain} had definitely been added before it began (operation #${invocation.index})`;
+    : `at least ${lower} was expected, because ${certainty}`;
 
   const failedIndex = additions.explainByFailure(read, bounds);
   let explanation = 'An acknowledged addition is missing.';

@@ -62,9 +62,8 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
     }
     reads++;
     if (groupSize !== undefined && read.keys.length !== groupSize) {
-      problems.push(
-        `operation #${pair.completion.index} reads ${plural(read.keys.length, 'key')}, but the group size is ${groupSize}`,
-      );
+      const size = plural(read.keys.length, 'key');
+      problems.push(`operation #${pair.completion.index} reads ${size}, but the group size is ${groupSize}`);
     }
     if (writes.keys.size === 0) {
       compareWithOtherReads(read, firstValues, problems);
@@ -182,9 +181,8 @@ function compareWithWrites({ pair, keys }: Read, writes: Writes, findings: Anoma
       continue;
     }
     if (write !== undefined && writes.duplicates.length > 0) {
-      problems.push(
-        `operation #${index} reads ${displayValue(value)} of key ${displayValue(key)}, which is written more than once`,
-      );
+      const observed = `${displayValue(value)} of key ${displayValue(key)}`;
+      problems.push(`operation #${index} reads ${observed}, which is written more than once`);
       continue;
     }
 
@@ -198,15 +196,6 @@ function compareWithWrites({ pair, keys }: Read, writes: Writes, findings: Anoma
     }));
   }
 }
-
-/** A read that observed the write to one key but not the write to another. */
-interface PartialRead {
-  readonly pair: Success;
-  readonly value: unknown;
-}
-
-/** `get(x).get(y)` is the first read that observed the write to x, but not the write to y. */
-type PartialReads = Map<Identity, Map<Identity, PartialRead>>;
 
 /** Finds acknowledged writes that are missing from all final reads. */
 function checkLostWrites(
@@ -238,13 +227,25 @@ function checkLostWrites(
     if (isSeen || write?.acknowledged !== true) {
       continue;
     }
+    const acknowledgement = `The write of key ${displayValue(key)} was acknowledged (operation #${write.index})`;
     findings.add('lost', write.index, () => ({
-      sentence: `The write of key ${displayValue(key)} was acknowledged (operation #${write.index}), but no final read shows it (operation #${pair.completion.index}).`,
+      sentence: `${acknowledgement}, but no final read shows it (operation #${pair.completion.index}).`,
       operations: sortedIndices(write.index, pair.completion.index),
       details: { key },
     }));
   }
 }
+
+/** A read that observed the write to one key but not the write to another. */
+interface PartialRead {
+  readonly pair: Success;
+  /** The key that it observed, and its value. */
+  readonly key: unknown;
+  readonly value: unknown;
+}
+
+/** `get(x).get(y)` is the first read that observed the write to x, but not the write to y. */
+type PartialReads = Map<Identity, Map<Identity, PartialRead>>;
 
 /**
  * Reports a long fork if this read observed the write to one key but not to another, and an earlier
@@ -261,7 +262,7 @@ function checkForks({ pair, keys }: Read, partialReads: PartialReads, findings: 
     for (const { key: other } of unseen) {
       const otherId = identityOf(other);
       if (!byMissedKey.has(otherId)) {
-        byMissedKey.set(otherId, { pair, value });
+        byMissedKey.set(otherId, { pair, key, value });
       }
 
       const reverse = partialReads.get(otherId)?.get(id);
@@ -270,19 +271,25 @@ function checkForks({ pair, keys }: Read, partialReads: PartialReads, findings: 
         continue;
       }
       isReported = true;
-      findings.add('long-fork', pair.completion.index, () => longFork(pair, { key, value }, reverse, other));
+      findings.add('long-fork', pair.completion.index, () =>
+        describeFork({ pair, key, value }, { ...reverse, key: other }),
+      );
     }
   }
 }
 
-function longFork(pair: Success, seen: { key: unknown; value: unknown }, reverse: PartialRead, other: unknown) {
-  const x = displayValue(seen.key);
-  const y = displayValue(other);
-  const firstRead = `Operation #${pair.completion.index} read ${displayValue(seen.value)} of key ${x} and nothing of key ${y}`;
-  const secondRead = `operation #${reverse.pair.completion.index} read ${displayValue(reverse.value)} of key ${y} and nothing of key ${x}`;
+/** Describes two reads, each of which observed the key that the other missed. */
+function describeFork(first: PartialRead, second: PartialRead) {
+  const firstRead = describePartialRead(first, second.key);
+  const secondRead = describePartialRead(second, first.key);
   return {
-    sentence: `${firstRead}, but ${secondRead}: they disagree on the order of the two writes.`,
-    operations: sortedIndices(pair.completion.index, reverse.pair.completion.index),
-    details: { keys: [seen.key, other] },
+    sentence: `Operation ${firstRead}, but operation ${secondRead}: they disagree on the order of the two writes.`,
+    operations: sortedIndices(first.pair.completion.index, second.pair.completion.index),
+    details: { keys: [first.key, second.key] },
   };
+}
+
+function describePartialRead({ pair, key, value }: PartialRead, missedKey: unknown): string {
+  const observed = `${displayValue(value)} of key ${displayValue(key)}`;
+  return `#${pair.completion.index} read ${observed} and nothing of key ${displayValue(missedKey)}`;
 }

@@ -72,13 +72,14 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   const convergence = new Convergence(history, queue.dequeues, findings, options);
   if (count > queue.uncertain) {
     for (const element of missing) {
-      convergence.report('lost', element.acknowledged.at(-1), () => lost(element, count, queue.uncertain));
+      convergence.report('lost', element.acknowledged.at(-1), () => describeLost(element, count, queue.uncertain));
     }
   }
   // Keep the run waiting for all missing elements, even those that a dequeue with an unknown
   // outcome may have taken: they may be redelivered.
   convergence.missing = count;
 
+  // The index of the last dequeue that returned an element for the first time.
   let lastArrival = initialIndex;
   for (const { dequeued } of queue.elements.values()) {
     lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
@@ -197,22 +198,22 @@ function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOption
   for (const element of elements.values()) {
     let available = 0;
     element.dequeued.forEach((index, taken) => {
-      while ((element.enqueued[available] ?? Number.POSITIVE_INFINITY) < index) {
+      while (available < element.enqueued.length && element.enqueued[available]! < index) {
         available++;
       }
       if (taken < available) {
         return;
       }
       if (available === 0) {
-        findings.add('unexpected', index, () => unexpected(element, index));
+        findings.add('unexpected', index, () => describeUnexpected(element, index));
       } else if (!atLeastOnce) {
-        findings.add('duplicated', index, () => duplicated(element, index, available));
+        findings.add('duplicated', index, () => describeDuplicated(element, index, available));
       }
     });
   }
 }
 
-function unexpected({ value, enqueued, failed }: Element, index: number) {
+function describeUnexpected({ value, enqueued, failed }: Element, index: number) {
   const taken = `Element ${displayValue(value)} was dequeued (operation #${index})`;
   const [later] = enqueued;
   let reason = 'but it was never enqueued';
@@ -228,17 +229,19 @@ function unexpected({ value, enqueued, failed }: Element, index: number) {
   };
 }
 
-function duplicated({ value, enqueued, dequeued }: Element, index: number, available: number) {
+function describeDuplicated({ value, enqueued, dequeued }: Element, index: number, available: number) {
   const earlier = dequeued.slice(0, available);
   const times = available === 1 ? 'once' : `${available} times`;
+  const repeat = `Element ${displayValue(value)} was dequeued again (operation #${index})`;
+  const objection = `it had been enqueued only ${times} and was dequeued before (operation #${earlier.at(-1)})`;
   return {
-    sentence: `Element ${displayValue(value)} was dequeued again (operation #${index}), though it had been enqueued only ${times} and was dequeued before (operation #${earlier.at(-1)}).`,
+    sentence: `${repeat}, though ${objection}.`,
     operations: sortedIndices(...enqueued.slice(0, available), ...earlier, index),
     details: { element: value },
   };
 }
 
-function lost({ value, enqueued, acknowledged }: Element, missing: number, uncertain: number) {
+function describeLost({ value, enqueued, acknowledged }: Element, missing: number, uncertain: number) {
   const rest =
     uncertain === 0 ? '' : ` (${missing} are missing, and no more than ${uncertain} can have been dequeued unobserved)`;
   return {

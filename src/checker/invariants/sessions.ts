@@ -64,7 +64,7 @@ export const sessionsVocabulary: Vocabulary = {
 export function checkSessions(history: readonly Operation[], { initial }: SessionsOptions = {}): CheckerResult {
   const registers = collectRegisters(history, initial);
   const findings = new AnomalyCollector();
-  const recovered = recoveryIndex(history);
+  const recoveredIndex = recoveryIndex(history);
 
   let ambiguous: Register | null = null;
   let steps = 0;
@@ -73,7 +73,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
       ambiguous ??= register;
       continue;
     }
-    steps += checkRegister(register, recovered, findings);
+    steps += checkRegister(register, recoveredIndex, findings);
   }
 
   const stats = { keys: registers.size, checked: steps, ...findings.counts() };
@@ -90,10 +90,13 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
   });
 }
 
+/** The version of a key that nobody has written yet. It is older than all others. */
+const initialState = null;
+
 /** A read or write of a key by a session. */
 interface Access {
   readonly kind: 'read' | 'write';
-  /** Identifies the value. Null for the initial one. */
+  /** Identifies the value, or is `initialState`. */
   readonly version: Identity;
   readonly value: unknown;
   readonly process: Operation['process'];
@@ -124,10 +127,10 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
     }));
 
     const outcome = operationOutcome(pair);
-    const initialVersion = identityOf(initialAt(initial, key));
+    const initialIdentity = identityOf(initialAt(initial, key));
     // Writing the initial value counts as a duplicate write, because reads cannot distinguish it
     // from the initial state.
-    if (f === 'write' && initialVersion !== null && identityOf(invocation.value) === initialVersion) {
+    if (f === 'write' && initialIdentity !== null && identityOf(invocation.value) === initialIdentity) {
       register.duplicateValue ??= invocation.value;
     }
     if (f === 'write') {
@@ -140,7 +143,7 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
     const { index, value } = f === 'read' && isOk(pair) ? pair.completion : invocation;
     addToList(register.sessions, process, {
       kind: f === 'read' ? 'read' : 'write',
-      version: identityOf(value) === initialVersion ? null : identityOf(value),
+      version: identityOf(value) === initialIdentity ? initialState : identityOf(value),
       value: value ?? null,
       process,
       index,
@@ -176,7 +179,7 @@ interface VersionEdge {
  * Checks the session guarantees for one register. Returns how many pairs of consecutive operations
  * were compared.
  */
-function checkRegister(register: Register, recovered: number, findings: AnomalyCollector): number {
+function checkRegister(register: Register, recoveredIndex: number, findings: AnomalyCollector): number {
   const edges: VersionEdge[] = [];
   let steps = 0;
   for (const accesses of register.sessions.values()) {
@@ -195,11 +198,11 @@ function checkRegister(register: Register, recovered: number, findings: AnomalyC
     });
   }
 
-  const [cycle] = findVersionCycles(edges, null);
+  const [cycle] = findVersionCycles(edges, initialState);
   if (cycle !== undefined) {
     reportCycle(register, cycle, findings);
   } else {
-    checkLostWrites(register, edges, recovered, findings);
+    checkLostWrites(register, edges, recoveredIndex, findings);
   }
   return steps;
 }
@@ -208,23 +211,28 @@ function checkRegister(register: Register, recovered: number, findings: AnomalyC
 function checkLostWrites(
   register: Register,
   edges: readonly VersionEdge[],
-  recovered: number,
+  recoveredIndex: number,
   findings: AnomalyCollector,
 ): void {
   const accesses = [...register.sessions.values()].flat();
-  const finalReads = accesses.filter(({ kind, index }) => kind === 'read' && index > recovered);
+  const finalReads = accesses.filter(({ kind, index }) => kind === 'read' && index > recoveredIndex);
   const last = finalReads.at(-1);
   if (last === undefined) {
     return;
   }
 
-  const isReplaced = followsAll(new Set(finalReads.map(({ version }) => version)), null, edges);
+  const finalVersions = new Set(finalReads.map(({ version }) => version));
+  const isReplaced = followsAll(finalVersions, initialState, edges);
   for (const [version, { outcome, index }] of register.writes) {
     if (outcome !== 'ok' || !isReplaced(version)) {
       continue;
     }
+    const write = `The write of ${displayValue(version)} to ${registerName(register)}`;
+    const finalValue = `${displayValue(last.value)} (operation #${last.index})`;
     findings.add('lost', index, () => ({
-      sentence: `The write of ${displayValue(version)} to ${registerName(register)} was acknowledged (operation #${index}), but the final reads show only an older value: ${displayValue(last.value)} (operation #${last.index}).`,
+      sentence:
+        `${write} was acknowledged (operation #${index}), ` +
+        `but the final reads show only an older value: ${finalValue}.`,
       operations: sortedIndices(index, last.index),
       details: { key: register.key, value: version },
     }));
@@ -234,7 +242,7 @@ function checkLostWrites(
 function checkRead(register: Register, { version, value, index }: Access, findings: AnomalyCollector): void {
   // Skip the check for never-written values in two cases: the read returned the initial state, or
   // the history records no writes to this key to compare it with.
-  if (version === null || register.writes.size === 0) {
+  if (version === initialState || register.writes.size === 0) {
     return;
   }
   const write = register.writes.get(version);
@@ -255,14 +263,15 @@ function reportCycle(register: Register, cycle: readonly VersionEdge[], findings
   const violated = precedence.filter((guarantee) =>
     cycle.some(({ accesses: [from, to] }) => guaranteeOf(from, to) === guarantee),
   );
-  const [kind = 'monotonic-reads'] = violated;
+  // Every edge stands for a guarantee, so the list is not empty.
+  const kind = violated[0]!;
   const last = cycle.reduce((index, { accesses: [, to] }) => Math.max(index, to.index), 0);
 
   findings.add(kind, last, () => {
     const steps = cycle.map(
       ({ accesses: [from, to] }) => `process ${from.process} ${describeAccess(from)} and then ${describeAccess(to)}`,
     );
-    const nil = cycle.some(({ to }) => to === null) ? ', and no version precedes the initial nil' : '';
+    const nil = cycle.some(({ to }) => to === initialState) ? ', and no version precedes the initial nil' : '';
     const conflictNote = violated.length > 1 ? ` (${formatList(violated)} cannot all hold)` : '';
     return {
       sentence: `On ${registerName(register)} ${steps.join('; ')}${nil}: no version order allows that${conflictNote}.`,

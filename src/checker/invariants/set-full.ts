@@ -69,16 +69,16 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     if (outcome === 'never-read') {
       neverRead++;
     } else if (outcome === 'lost') {
-      convergence.report('lost', attempt.acknowledged ?? attempt.invoked, () => lost(element, labels));
+      convergence.report('lost', attempt.acknowledged ?? attempt.invoked, () => describeLost(element, labels));
     } else if (outcome === 'vanished') {
       vanished++;
       if (!dirtyReads) {
-        convergence.report('vanished', absent?.completion.index, () => lost(element, labels));
+        convergence.report('vanished', absent?.completion.index, () => describeLost(element, labels));
       }
     } else if (outcome === 'stable') {
       stable.push(element);
       if (linearizable && isStale(element)) {
-        findings.add('stale', absent?.completion.index, () => staleRead(element, labels));
+        findings.add('stale', absent?.completion.index, () => describeStale(element, labels));
       }
     }
   }
@@ -243,6 +243,7 @@ class UnresolvedElements {
    */
   markAbsent(read: Success, readNumber: number): void {
     const count = this.#elements.length;
+    // Start at the extra entry, which points to the first element.
     let before = count;
     for (let index = this.#next[before]!; index < count; index = this.#next[index]!) {
       const element = this.#elements[index]!;
@@ -273,8 +274,9 @@ function classifyElement(
     return 'unknown';
   }
   const isKept = finalElements.has(identityOf(attempt.element));
-  const lastSeen = present?.invocation.index ?? -1;
-  if (absent !== null && known.index < absent.invocation.index && lastSeen < absent.invocation.index && !isKept) {
+  const wasMissed = absent !== null && known.index < absent.invocation.index;
+  const staysMissing = wasMissed && (present === null || present.invocation.index < absent.invocation.index);
+  if (staysMissing && !isKept) {
     const isAcknowledged = attempt.acknowledged !== null && attempt.acknowledged < absent.invocation.index;
     return isAcknowledged ? 'lost' : 'vanished';
   }
@@ -291,11 +293,14 @@ function missingFrom({ completion }: Success, elements: readonly TrackedElement[
   return elements.filter(({ attempt }) => !found.has(identityOf(attempt.element)));
 }
 
+const maxListedElements = 5;
+
 function describeMissing({ completion }: Success, missing: readonly TrackedElement[], { noun }: SetLabels) {
-  const elements = missing.slice(0, 5).map(({ attempt }) => attempt.element);
-  const listed = abbreviate(missing, 5, ({ attempt }) => displayValue(attempt.element));
+  const elements = missing.slice(0, maxListedElements).map(({ attempt }) => attempt.element);
+  const listed = abbreviate(missing, maxListedElements, ({ attempt }) => displayValue(attempt.element));
   const presentIndex = missing[0]?.present?.completion.index ?? completion.index;
-  const sentence = `It is missing ${plural(missing.length, noun)} (operation #${completion.index}) that other reads returned (operation #${presentIndex}): ${formatList(listed)}.`;
+  const lack = `It is missing ${plural(missing.length, noun)} (operation #${completion.index})`;
+  const sentence = `${lack} that other reads returned (operation #${presentIndex}): ${formatList(listed)}.`;
   return {
     sentence,
     operations: sortedIndices(presentIndex, completion.index),
@@ -322,35 +327,40 @@ function delayOf({ known, absent }: TrackedElement): number | null {
   return time === undefined ? null : Math.max(0, time - known.time);
 }
 
-function lost({ attempt, known, present, absent }: TrackedElement, labels: SetLabels) {
-  const element = elementName(attempt, labels);
-  const index = known?.index ?? attempt.invoked;
-  const missing = absent?.completion.index ?? attempt.invoked;
+/** Describes an element that was `known`, and is then `absent` for good. */
+function describeLost({ attempt, known, present, absent }: TrackedElement, labels: SetLabels) {
+  const knownIndex = known!.index;
+  const absentIndex = absent!.completion.index;
+  const lastSeenIndex = present?.completion.index ?? knownIndex;
+
   const unacknowledgedNote = attempt.acknowledged === null ? ', though it was never acknowledged' : '';
   const evidence =
-    index === attempt.acknowledged ? describeAck(index) : `had been read (operation #${index})${unacknowledgedNote}`;
-  const last =
-    present === null || present.completion.index === index
-      ? ''
-      : `, and the last read to have it was operation #${present.completion.index}`;
+    knownIndex === attempt.acknowledged
+      ? describeAck(knownIndex)
+      : `had been read (operation #${knownIndex})${unacknowledgedNote}`;
+  const lastSeen = lastSeenIndex === knownIndex ? '' : `, and the last read to have it was operation #${lastSeenIndex}`;
+  const loss = `a later read does not have it (operation #${absentIndex}), and none after that does`;
   return {
-    sentence: `${element} ${evidence}${last}, but a later read does not have it (operation #${missing}), and none after that does.`,
-    operations: sortedIndices(attempt.invoked, index, missing, ...(present === null ? [] : [present.completion.index])),
+    sentence: `${elementName(attempt, labels)} ${evidence}${lastSeen}, but ${loss}.`,
+    operations: sortedIndices(attempt.invoked, knownIndex, absentIndex, lastSeenIndex),
     details: { element: attempt.element },
   };
 }
 
-function staleRead({ attempt, known, absent, present }: TrackedElement, labels: SetLabels) {
-  const index = known?.index ?? attempt.invoked;
-  const missing = absent?.completion.index ?? attempt.invoked;
-  const presentAtIndex = present?.completion.index ?? attempt.invoked;
-  const other =
-    presentAtIndex < missing
-      ? `Another final read has it (operation #${presentAtIndex}).`
-      : `It reappeared in operation #${presentAtIndex}.`;
+/** Describes an element that was `known`, then `absent` from one read, but `present` in another. */
+function describeStale({ attempt, known, absent, present }: TrackedElement, labels: SetLabels) {
+  const knownIndex = known!.index;
+  const absentIndex = absent!.completion.index;
+  const presentIndex = present!.completion.index;
+
+  const evidence = `${elementName(attempt, labels)} was known to ${labels.present} (operation #${knownIndex})`;
+  const survival =
+    presentIndex < absentIndex
+      ? `Another final read has it (operation #${presentIndex}).`
+      : `It reappeared in operation #${presentIndex}.`;
   return {
-    sentence: `${elementName(attempt, labels)} was known to ${labels.present} (operation #${index}), but a read that began later does not have it (operation #${missing}). ${other}`,
-    operations: sortedIndices(attempt.invoked, index, missing, presentAtIndex),
+    sentence: `${evidence}, but a read that began later does not have it (operation #${absentIndex}). ${survival}`,
+    operations: sortedIndices(attempt.invoked, knownIndex, absentIndex, presentIndex),
     details: { element: attempt.element },
   };
 }

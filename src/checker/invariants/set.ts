@@ -12,7 +12,6 @@ import {
   initialElements,
   initialIndex,
   malformedError,
-  operationOutcome,
   type Success,
 } from './values.ts';
 
@@ -125,22 +124,29 @@ export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<I
 
   // An element may be added several times, so each add is merged with the earlier ones.
   for (const pair of filterCalls(calls, 'add', 'broadcast', 'request')) {
-    const { invocation, completion } = pair;
-    const outcome = operationOutcome(pair);
-    const id = identityOf(invocation.value);
-    const known = attempts.get(id);
-    const isFirstAck =
-      completion?.type === 'ok' && completion.index < (known?.acknowledged ?? Number.POSITIVE_INFINITY);
-    attempts.set(id, {
-      element: invocation.value,
-      invoked: known?.invoked ?? invocation.index,
-      acknowledged: isFirstAck ? completion.index : (known?.acknowledged ?? null),
-      acknowledgedTime: isFirstAck ? completion.time : known?.acknowledgedTime,
-      failed: outcome === 'fail' ? (completion?.index ?? null) : (known?.failed ?? null),
-      impossible: outcome === 'fail' && (known?.impossible ?? true),
-    });
+    const id = identityOf(pair.invocation.value);
+    attempts.set(id, mergeAttempt(attempts.get(id), pair));
   }
   return attempts;
+}
+
+function mergeAttempt(earlier: Attempt | undefined, { invocation, completion }: Pair): Attempt {
+  const { invoked, acknowledged, acknowledgedTime, failed, impossible } = earlier ?? beforeAnyOutcome(invocation);
+  const hasFailed = completion?.type === 'fail';
+  const isFirstAck = completion?.type === 'ok' && (acknowledged === null || completion.index < acknowledged);
+  return {
+    element: invocation.value,
+    invoked,
+    acknowledged: isFirstAck ? completion.index : acknowledged,
+    acknowledgedTime: isFirstAck ? completion.time : acknowledgedTime,
+    failed: hasFailed ? completion.index : failed,
+    impossible: impossible && hasFailed,
+  };
+}
+
+/** `impossible` starts as true, and the first add that does not fail clears it. */
+function beforeAnyOutcome({ index }: Operation): Omit<Attempt, 'element'> {
+  return { invoked: index, acknowledged: null, acknowledgedTime: undefined, failed: null, impossible: true };
 }
 
 /**

@@ -137,15 +137,19 @@ export function addExact(a: Numeric, b: Numeric): Numeric {
     return Number(a) + Number(b);
   }
 
+  // Both are integers, and one of them or their sum needs a bigint.
   const exact = BigInt(a) + BigInt(b);
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }
 
+/** The most digits that `toFixed` accepts. */
+const maxFixedDigits = 100;
+
 function roundTo(value: number, digits: number): number {
-  return Number.isFinite(value) && digits <= 100 ? Number(value.toFixed(digits)) : value;
+  return Number.isFinite(value) && digits <= maxFixedDigits ? Number(value.toFixed(digits)) : value;
 }
 
-/** Returns the number of decimal places in a number's shortest representation. */
+/** Returns the number of decimal places in a number's shortest representation: 8 for `1.5e-7`. */
 function fractionDigits(value: number): number {
   const [mantissa = '', exponent = '0'] = `${value}`.split('e');
   const written = mantissa.split('.')[1]?.length ?? 0;

@@ -61,9 +61,10 @@ export function partitionHistory(
     if (process === 'nemesis') {
       continue;
     }
-    if (operations++ % budgetCheckInterval === 0) {
+    if (operations % budgetCheckInterval === 0) {
       checkBudget();
     }
+    operations++;
 
     const group = getOrCreate(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
     const action = toAction(pair, model, semantics);

@@ -58,7 +58,7 @@ export function checkLinearizability(
 ): CheckerResult {
   const { budget = defaultBudget } = options;
   return withinBudget(
-    () => check(history, model, { ...options, budget }),
+    () => checkHistory(history, model, { ...options, budget }),
     (reason) => {
       const message = `${describeLimit(reason, budget)} before all operations were read`;
       return { valid: 'unknown', reason: message, anomalies: [], stats: { model: model.name } };
@@ -66,7 +66,7 @@ export function checkLinearizability(
   );
 }
 
-function check(
+function checkHistory(
   history: readonly Operation[],
   model: SequentialModel,
   { semantics = defaultSemantics, budget }: LinearizabilityOptions & { readonly budget: Budget },
@@ -77,8 +77,8 @@ function check(
 
   const keys = new Set(parts.map(({ key }) => key)).size;
   const noun = keys === parts.length ? 'key' : 'part';
-  const invalid = verdicts.flatMap((verdict) => (verdict.kind === 'invalid' ? [verdict] : []));
-  const undecided = verdicts.flatMap((verdict) => (verdict.kind === 'undecided' ? [verdict] : []));
+  const invalid = verdicts.filter((verdict) => verdict.kind === 'invalid');
+  const undecided = verdicts.filter((verdict) => verdict.kind === 'undecided');
   const stats = { model: model.name, operations, checked: required, keys, undecided: undecided.length };
 
   if (invalid.length > 0) {
@@ -91,7 +91,7 @@ function check(
   const [first] = undecided;
   if (first !== undefined) {
     const prefix = `${undecided.length} of ${plural(parts.length, noun)} could not be checked; for the first, `;
-    const reason = `${parts.length === 1 ? '' : prefix}${first.reason()}`;
+    const reason = parts.length === 1 ? first.reason() : `${prefix}${first.reason()}`;
     return { valid: 'unknown', reason, anomalies: [], stats };
   }
   if (required === 0) {
@@ -100,10 +100,14 @@ function check(
 
   const keySuffix = keys === 1 ? formatKeySuffix(parts[0]!) : ` on ${plural(keys, 'key')}`;
   const subject = operations === 1 ? 'the one operation' : `all ${plural(operations, 'operation')}`;
-  const reason = `${subject}${keySuffix} ${operations === 1 ? 'is' : 'are'} linearizable`;
+  const verb = operations === 1 ? 'is' : 'are';
+  const reason = `${subject}${keySuffix} ${verb} linearizable`;
   return { valid: true, reason, anomalies: [], stats };
 }
 
+/**
+ * Adds the explained parts first, because the marks of listed anomalies must precede the others.
+ */
 function collectAnomalies(invalid: readonly InvalidPart[]): AnomalyCollector {
   const found = new AnomalyCollector();
   for (const { anomaly } of invalid) {
@@ -187,7 +191,8 @@ class PartChecker {
     // in sequence. Only then is the slower problem decided, which forbids that.
     if (result.kind === 'linearizable') {
       const recorded = withRecordedOrder(part);
-      if (recorded !== null && verifyLinearization(recorded, result.order, budget) !== null) {
+      const breaksRecordedOrder = recorded !== null && verifyLinearization(recorded, result.order, budget) !== null;
+      if (breaksRecordedOrder) {
         return this.#toVerdict(part, recorded, decide(recorded, withPollLimit(budget, workLimit)));
       }
     }

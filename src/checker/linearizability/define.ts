@@ -67,6 +67,7 @@ export function defineModel<State>(definition: ModelDefinition<State>): Sequenti
       if (completion?.type === 'fail') {
         return null;
       }
+      // Undefined means "never returned", so a call that returned nothing gets null.
       const output = completion?.type === 'ok' ? (completion.value ?? null) : undefined;
       if (output === undefined && reads.includes(invocation.f)) {
         return null;

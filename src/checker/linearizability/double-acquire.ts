@@ -83,8 +83,10 @@ export function describeDoubleAcquire(
     return null;
   }
 
-  const first = pairs[ids[1 - unplaced]!]!;
-  const second = pairs[ids[unplaced]!]!;
+  // Of the two acquires, the unplaced one came second.
+  const acquires = ids.map((id) => pairs[id]!);
+  const first = acquires[unplaced === 0 ? 1 : 0]!;
+  const second = acquires[unplaced]!;
   const holder = formatOwner(first);
   const next = formatOwner(second);
   if (holder === next) {
@@ -100,10 +102,20 @@ export function describeDoubleAcquire(
     return `${grant}, while ${holder} held it.`;
   }
 
-  // The times get enough digits to tell them apart.
-  const digits = [1, 3, 6].find((count) => acquiredAt - heldSince >= Number(`1e${9 - count}`)) ?? 9;
+  const digits = digitsToTellApart(acquiredAt - heldSince);
   const seconds = (ns: number): string => `${(ns / 1e9).toFixed(digits)} s`;
   return `${grant} at ${seconds(acquiredAt)}, while ${holder} had held it since ${seconds(heldSince)}.`;
+}
+
+/** How many decimals of a second it takes to show that two times differ by `gapNs`. */
+function digitsToTellApart(gapNs: number): number {
+  if (gapNs >= 1e8) {
+    return 1;
+  }
+  if (gapNs >= 1e6) {
+    return 3;
+  }
+  return gapNs >= 1e3 ? 6 : 9;
 }
 
 function formatOwner({ invocation: { value, process } }: Pair): string {

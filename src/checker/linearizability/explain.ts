@@ -102,7 +102,8 @@ function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
 
 function describeFailedWrite(pair: Pair): string {
   const { f, process } = pair.invocation;
-  return `The ${f} of ${stringify(writtenValue(pair.invocation))} by process ${process} had failed (operation #${operationIndex(pair)}).`;
+  const value = stringify(writtenValue(pair.invocation));
+  return `The ${f} of ${value} by process ${process} had failed (operation #${operationIndex(pair)}).`;
 }
 
 /**
@@ -133,7 +134,9 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
     .sort();
   const describeAt = (index: number): string => describeCall(part, part.problem, index, index);
   const time = ends[explained];
-  const progress = `the first ${plural(explained, 'operation')}${formatKeySuffix(part)} of ${formatCount(ends.length)} are linearizable`;
+  const total = formatCount(ends.length);
+  const keySuffix = formatKeySuffix(part);
+  const progress = `the first ${plural(explained, 'operation')}${keySuffix} of ${total} are linearizable`;
   if (time === undefined) {
     return progress;
   }
@@ -142,9 +145,10 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
   const pending = calls.flatMap(({ invoked, completed }, index) =>
     completed === Number.POSITIVE_INFINITY && invoked < time ? [index] : [],
   );
+  const noProgress = `none of ${plural(ends.length, 'operation')}${keySuffix} was linearized yet`;
   const blocked =
     explained === 0
-      ? `none of ${plural(ends.length, 'operation')}${formatKeySuffix(part)} was linearized yet; the first to complete is ${describeAt(next)}`
+      ? `${noProgress}; the first to complete is ${describeAt(next)}`
       : `${progress}, ${describeAt(next)} could not be linearized yet`;
   if (pending.length === 0) {
     return blocked;
@@ -198,22 +202,20 @@ function summarize(
     return twoHolders;
   }
 
-  const { unplaced, problem, ids } = witness;
+  const { unplaced, problem } = witness;
   const { calls, model } = problem;
-  const call = calls[unplaced];
-  const pair = part.pairs[ids[unplaced]!];
-  if (call === undefined || pair === undefined) {
-    return '';
-  }
+  const call = calls[unplaced]!;
+  const pair = witnessPair(part, witness, unplaced);
 
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
-  const read = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)} ${outcome} (operation #${operationIndex(pair)})`;
+  const subject = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)}`;
+  const observation = `${subject} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) {
-    return `${read}, but that value was never written.`;
+    return `${observation}, but that value was never written.`;
   }
   const others = required.filter((index) => index !== unplaced);
-  return `${read}${describeSource(origin, pair)}, ${describeConflict(part, witness, others, origin)}.`;
+  return `${observation}${describeSource(origin, pair)}, ${describeConflict(part, witness, others, origin)}.`;
 }
 
 /** Returns the clause that says how the calls at `otherIndices` contradict the unplaced call. */
@@ -233,8 +235,10 @@ function describeConflict(
   if (onlyOther !== undefined && isBefore(pairOf(onlyOther), unplaced)) {
     const earlier = pairOf(onlyOther);
     const { brief } = problem.model.describe(problem.calls[onlyOther]!.action);
-    const [end, begin] = formatInOrder(earlier.completion, unplaced.invocation);
-    return `but ${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}`;
+    const earlierCall = `${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)})`;
+    const [completedAt, beganAt] = formatInOrder(earlier.completion, unplaced.invocation);
+    const comma = completedAt === '' ? '' : ',';
+    return `but ${earlierCall} had completed${completedAt}${comma} before it began${beganAt}`;
   }
   if (others.length === 0 && witness.states === null) {
     return 'which no other operation explains';
@@ -250,7 +254,8 @@ function describeConflict(
   // The reported call is legal at some point in the order, but placing it there makes another call
   // impossible. The message therefore blames the calls together.
   if (witness.isLegalAlone) {
-    return `${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${context}`;
+    const objection = origin === null ? 'which no order explains' : 'but no order explains that';
+    return `${objection} together with ${context}`;
   }
   const possibleStates = describeStates(witness);
   if (others.length === 0) {
@@ -274,7 +279,8 @@ function describeSource(origin: Provenance | null, reader: Pair): string {
   const { completion } = pair;
   const isDone = completion?.type === 'ok' && completion.index < operationIndex(reader);
   const verb = isDone ? `had written${formatTime(completion)}` : `had begun to write${formatTime(pair.invocation)}`;
-  return `, which ${clientOf(pair)}${isUnique ? '' : ', among others,'} ${verb} (operation #${operationIndex(pair)})`;
+  const writer = isUnique ? clientOf(pair) : `${clientOf(pair)}, among others,`;
+  return `, which ${writer} ${verb} (operation #${operationIndex(pair)})`;
 }
 
 /**

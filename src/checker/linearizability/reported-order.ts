@@ -13,6 +13,9 @@ import type { Witness } from './witness.ts';
  */
 const maxSteps = 12;
 
+/** A sentinel for "no call". */
+export const none = -1;
+
 /**
  * The longest order of operations that the model allows, as shown in the report. Operations are
  * identified by their history index.
@@ -47,13 +50,10 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
   const { pairs, problem: full } = part;
   const steps = order.steps.map(({ index, state }) => ({ call: ids[index]!, state }));
 
-  // If a read is stuck, find the write that it saw, and the write that produced the state it should
-  // have seen.
-  const [blocked = none] = order.blocked;
-  const source = findWriters(part, ids[blocked] ?? none).at(-1) ?? none;
-  const finalState = model.describeState(steps.at(-1)?.state ?? initial);
-  const lastWriter = steps.find(({ state }) => model.describeState(state) === finalState)?.call ?? none;
-  const newer = source === none ? none : (findWriters(part, lastWriter).at(-1) ?? lastWriter);
+  // If a read is stuck, find the write that it saw, and the write that it should have seen.
+  const blockedCalls = order.blocked.map((index) => ids[index]!);
+  const source = lastWriterSeenBy(part, blockedCalls[0] ?? none);
+  const newer = source === none ? none : writerOfFinalState(part, problem, steps);
 
   // The order may start mid-history from an unknown state, and so omit the writes that make the
   // read stale. In that case, prepend them: the write of the value that was read, and the write
@@ -73,15 +73,33 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
       description: full.model.describe(full.calls[call]!.action).brief,
       state: model.describeState(state),
     })),
-    stuck: order.blocked.map((index) => ids[index]!).map((call) => operationIndex(pairs[call]!)),
+    stuck: blockedCalls.map((call) => operationIndex(pairs[call]!)),
     source: operationOf(source),
     newer: operationOf(newer),
     others: orders.length - 1,
   };
 }
 
-/** A sentinel for "no call". */
-export const none = -1;
+function lastWriterSeenBy(part: ObjectCalls, reader: number): number {
+  return findWriters(part, reader).at(-1) ?? none;
+}
+
+/** Returns the call that produced the state in which the steps end, or `none`. */
+function writerOfFinalState(
+  part: ObjectCalls,
+  { model, initial }: Witness['problem'],
+  steps: readonly { readonly call: number; readonly state: unknown }[],
+): number {
+  const finalState = model.describeState(steps.at(-1)?.state ?? initial);
+  const firstInState = steps.find(({ state }) => model.describeState(state) === finalState);
+  if (firstInState === undefined) {
+    return none;
+  }
+
+  // That step is either the write itself, or a read that revealed the state.
+  const seenWriter = lastWriterSeenBy(part, firstInState.call);
+  return seenWriter === none ? firstInState.call : seenWriter;
+}
 
 /**
  * Returns the calls that may have written the state observed by `reader`, or an empty list if
@@ -95,7 +113,10 @@ export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: 
   }
   return [...calls.keys()].filter((call) => {
     const { action, invoked } = calls[call]!;
-    const to = invoked < read.completed ? (model.transition?.(action).to ?? null) : null;
+    if (invoked >= read.completed) {
+      return false;
+    }
+    const to = model.transition?.(action).to ?? null;
     return to !== null && model.stateKey(to) === observed;
   });
 }

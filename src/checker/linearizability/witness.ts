@@ -82,7 +82,7 @@ const maxCostPerCheck = 1000;
  */
 export function findWitness(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): Witness {
   const searcher = new BoundedSearch(budget);
-  const earliestFound = contradiction && findEarliest(problem, contradiction, searcher);
+  const earliestFound = contradiction && findEarliestContradiction(problem, contradiction, searcher);
   if (earliestFound === undefined || earliestFound === null) {
     return minimize(problem, numberedCalls(problem), explained, searcher);
   }
@@ -90,14 +90,17 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   const { items, isFirst } = earliestFound;
   const witness = minimize(problem, items, 0, searcher);
 
+  // If no contradiction is earlier, all calls that completed before this one have an order.
+  const unplacedTime = witness.problem.calls[witness.unplaced]!.completed;
+  const explainedInHistory = isFirst ? problem.calls.filter(({ completed }) => completed < unplacedTime).length : 0;
+
   // This witness was built from only a few of the history's calls, and the omitted calls could have
   // produced other states. Its list of possible states is therefore discarded, unless the witness
   // assumes nothing about the starting state.
-  const { initial } = witness.problem;
-  const overrides = initial === problem.model.anyState ? {} : { states: null, isLegalAlone: true };
-  const end = witness.problem.calls[witness.unplaced]?.completed ?? 0;
-  const before = isFirst ? problem.calls.filter(({ completed }) => completed < end).length : 0;
-  return { ...witness, explained: before, ...overrides };
+  if (witness.problem.initial === problem.model.anyState) {
+    return { ...witness, explained: explainedInHistory };
+  }
+  return { ...witness, explained: explainedInHistory, states: null, isLegalAlone: true };
 }
 
 /** What is known about a problem that has been found not to be linearizable. */
@@ -110,16 +113,15 @@ export type Refutation = Omit<Extract<LinearizationResult, { kind: 'not-lineariz
  * earlier part of the history is not linearizable but the check does not say which calls are
  * responsible.
  */
-function findEarliest(
+function findEarliestContradiction(
   problem: Problem,
   contradiction: readonly CallRef[],
   searcher: BoundedSearch,
 ): { readonly items: readonly CallRef[]; readonly isFirst: boolean } | null {
   let items = contradiction;
   for (;;) {
-    const ends = items.map(({ call }) => call.completed).filter(Number.isFinite);
-    const last = ends.reduce((latest, end) => Math.max(latest, end), 0);
-    const prefix = prefixUpTo(problem.model, numberedCalls(problem), last - 1);
+    const lastTime = completionTimes(items).reduce((latest, time) => Math.max(latest, time), 0);
+    const prefix = prefixUpTo(problem.model, numberedCalls(problem), lastTime - 1);
     const result = searcher.run(toProblem(problem.model, problem.initial, prefix), attemptWorkLimit);
     if (result.kind !== 'not-linearizable') {
       return { items, isFirst: result.kind === 'linearizable' };
@@ -129,6 +131,10 @@ function findEarliest(
     }
     items = result.contradiction.map(({ id, call }) => ({ id: idAt(prefix, id), call }));
   }
+}
+
+function completionTimes(items: readonly CallRef[]): number[] {
+  return items.map(({ call }) => call.completed).filter(Number.isFinite);
 }
 
 function idAt(items: readonly CallRef[], index: number): number {
@@ -155,22 +161,25 @@ function firstUnexplained(
   explained: number,
   searcher: BoundedSearch,
 ) {
-  const ends = all.map(({ call }) => call.completed).filter(Number.isFinite);
-  ends.sort((a, b) => a - b);
-  const timeOf = (end: number): number => present(ends[end], 'a completion');
+  const times = completionTimes(all).sort((a, b) => a - b);
+  const timeAt = (rank: number): number => present(times[rank], 'a completion');
 
   let validPrefix = explained;
-  const lastEnd = gallopingSearch(explained, ends.length - 1, (end) => {
-    const prefix = prefixUpTo(model, all, timeOf(end));
-    const result = searcher.run(toProblem(model, initial, prefix), prefixWorkLimit).kind;
-    if (result === 'linearizable') {
-      validPrefix = Math.max(validPrefix, end + 1);
+  const firstFailingRank = gallopingSearch(explained, times.length - 1, (rank) => {
+    const prefix = prefixUpTo(model, all, timeAt(rank));
+    const { kind } = searcher.run(toProblem(model, initial, prefix), prefixWorkLimit);
+    if (kind === 'linearizable') {
+      validPrefix = Math.max(validPrefix, rank + 1);
     }
-    return result === 'not-linearizable';
+    return kind === 'not-linearizable';
   });
-  return { time: timeOf(lastEnd), validPrefix };
+  return { time: timeAt(firstFailingRank), validPrefix };
 }
 
+/**
+ * Shrinks the calls in `all`, of which the first `explained` to complete are known to have an
+ * order.
+ */
 function minimize(problem: Problem, all: readonly CallRef[], explained: number, searcher: BoundedSearch): Witness {
   const { model } = problem;
   const isContradiction = (items: readonly CallRef[], initial: unknown): boolean =>
@@ -179,7 +188,7 @@ function minimize(problem: Problem, all: readonly CallRef[], explained: number, 
   // Cut off the end, and if possible the beginning.
   const { time, validPrefix } = firstUnexplained(problem, all, explained, searcher);
   const prefix = prefixUpTo(model, all, time);
-  const window = searcher.isExhausted ? null : findWindow(model, prefix, time, isContradiction);
+  const window = searcher.isExhausted ? null : findContradictoryWindow(model, prefix, time, isContradiction);
   const initial = window === null ? problem.initial : model.anyState;
 
   // Weaken or drop the calls in between.
@@ -192,10 +201,10 @@ function minimize(problem: Problem, all: readonly CallRef[], explained: number, 
   const small = toProblem(model, initial, items);
   const unplaced = items.findIndex(({ call }) => call.completed === time);
   const ids = items.map(({ id }) => id);
-  const witness = { problem: small, ids, unplaced, explained: validPrefix };
   const isTruncated = searcher.isExhausted;
-  const context = exploreOrders(small, unplaced, searcher.budget);
-  return { ...witness, ...context, orders: context.orders ?? orderOfOthers(small, unplaced, searcher), isTruncated };
+  const { orders: allOrders, states, isLegalAlone } = exploreOrders(small, unplaced, searcher.budget);
+  const orders = allOrders ?? orderOfOthers(small, unplaced, searcher);
+  return { problem: small, ids, unplaced, explained: validPrefix, orders, states, isLegalAlone, isTruncated };
 }
 
 function exploreOrders(
@@ -207,6 +216,7 @@ function exploreOrders(
   const { action } = present(calls[unplaced], 'the call that cannot be linearized');
   const orders = longestOrders(problem, budget);
   const states = statesDuring(problem, unplaced, budget);
+  // When in doubt, say that the call is legal alone, which is the weaker claim.
   const allows = (state: unknown): boolean => budget.deadlineReached() || model.step(state, action).length > 0;
   return { orders, states, isLegalAlone: states?.some(allows) ?? true };
 }
@@ -227,7 +237,10 @@ function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSear
   const steps: OrderStep[] = [];
   let state = initial;
   for (const index of Array.from(result.order, (id) => idAt(others, id))) {
-    const [next, ...more] = searcher.isExhausted ? [] : model.step(state, calls[index]!.action);
+    if (searcher.isExhausted) {
+      return null;
+    }
+    const [next, ...more] = model.step(state, calls[index]!.action);
     if (next === undefined || more.length > 0) {
       return null;
     }
@@ -238,10 +251,10 @@ function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSear
 }
 
 /** Finds a short suffix of the calls that no order explains, regardless of the starting state. */
-function findWindow(
+function findContradictoryWindow(
   model: SequentialModel,
   prefix: readonly CallRef[],
-  end: number,
+  unplacedTime: number,
   isContradiction: (items: readonly CallRef[], initial: unknown) => boolean,
 ): readonly CallRef[] | null {
   const { anyState } = model;
@@ -252,8 +265,34 @@ function findWindow(
   const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
   // A contradiction is easier to understand if no call overlaps the last one, so first try making
   // all overlapping calls optional.
-  const isolated = isolateLastCall(model, prefix, end);
-  return latestWindow(isolated, model, alwaysFails) ?? latestWindow(prefix, model, alwaysFails);
+  const isolated = isolateLastCall(model, prefix, unplacedTime);
+  return shortestFailingSuffix(isolated, model, alwaysFails) ?? shortestFailingSuffix(prefix, model, alwaysFails);
+}
+
+/** Returns the fewest last calls for which `isContradiction` holds, or null if it never does. */
+function shortestFailingSuffix(
+  prefix: readonly CallRef[],
+  model: SequentialModel,
+  isContradiction: (items: readonly CallRef[]) => boolean,
+): readonly CallRef[] | null {
+  const lastCalls = (count: number): readonly CallRef[] => {
+    const start = present(prefix[prefix.length - count], 'the first call of a window').call.invoked;
+    return windowFrom(model, prefix, start);
+  };
+
+  // Double the window until it is a contradiction, then find the shortest one beyond the previous
+  // size.
+  for (let count = 1; ; count = Math.min(2 * count, prefix.length)) {
+    if (isContradiction(lastCalls(count))) {
+      const shortest = gallopingSearch(Math.floor(count / 2) + 1, count, (smaller) =>
+        isContradiction(lastCalls(smaller)),
+      );
+      return lastCalls(shortest);
+    }
+    if (count === prefix.length) {
+      return null;
+    }
+  }
 }
 
 /**
@@ -284,7 +323,8 @@ class BoundedSearch {
     const workLimitReached = (): boolean => {
       this.#workLeft--;
       this.#costLeft -= Math.min(problem.calls.length, maxCostPerCheck);
-      return --remaining < 0 || this.isExhausted;
+      remaining--;
+      return remaining < 0 || this.isExhausted;
     };
     return decide(problem, { ...this.budget, workLimitReached });
   }
@@ -306,33 +346,4 @@ function gallopingSearch(low: number, high: number, predicate: (id: number) => b
     }
   }
   return binarySearch(from, to, predicate);
-}
-
-/**
- * Finds a short suffix of the calls that no order explains, regardless of the starting state.
- * Returns null if none is found.
- */
-function latestWindow(
-  prefix: readonly CallRef[],
-  model: SequentialModel,
-  isContradiction: (items: readonly CallRef[]) => boolean,
-): readonly CallRef[] | null {
-  const lastCalls = (count: number): readonly CallRef[] => {
-    const start = present(prefix[prefix.length - count], 'the first call of a window').call.invoked;
-    return windowFrom(model, prefix, start);
-  };
-
-  // Double the window until it is a contradiction, then find the shortest one beyond the previous
-  // size.
-  for (let count = 1; ; count = Math.min(2 * count, prefix.length)) {
-    if (isContradiction(lastCalls(count))) {
-      const shortest = gallopingSearch(Math.floor(count / 2) + 1, count, (smaller) =>
-        isContradiction(lastCalls(smaller)),
-      );
-      return lastCalls(shortest);
-    }
-    if (count === prefix.length) {
-      return null;
-    }
-  }
 }

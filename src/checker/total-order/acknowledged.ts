@@ -40,12 +40,14 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
   const unchecked = new Set<Ack>();
   const uncheckedNodes: string[] = [];
   let restored = 0;
+
   const members = readsOfMembers(observations);
   if (members.size === 0) {
     for (const ack of acks) {
       unchecked.add(ack);
     }
   }
+
   for (const [node, readIndices] of members) {
     const state = new FinalState(node, observations, readIndices);
     let gaps = false;
@@ -72,6 +74,7 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
       uncheckedNodes.push(node);
     }
   }
+
   for (const [ack, found] of losses) {
     findings.add('lost', ack.completed, () => lost(observations, log, ack, found));
   }
@@ -91,6 +94,7 @@ function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, n
       members.set(node, []);
     }
   }
+
   reads.forEach(({ node }, index) => void members.get(node)?.push(index));
   for (const readIndices of members.values()) {
     readIndices.sort((a, b) => reads[a]!.boot - reads[b]!.boot || a - b);
@@ -125,6 +129,8 @@ class FinalState {
     this.#node = node;
     this.#observations = observations;
     this.#readIndices = readIndices;
+
+    // A node that was never read has no last boot, and `last` is then empty.
     const lastBoot = reads[readIndices.at(-1) ?? -1]?.boot;
     const last = readIndices.map((index) => reads[index]!).filter((read) => read.boot === lastBoot);
     this.#finals = new FinalReads(last.filter((read) => read.final));
@@ -133,6 +139,8 @@ class FinalState {
       (max, read) => (read.ids.length > 0 ? Math.max(max, read.end) : max),
       this.#restored,
     );
+
+    // Later reads overwrite earlier ones.
     this.#readByPosition = new PositionTable(messages.length);
     for (const index of readIndices) {
       const { from, end } = reads[index]!;
@@ -143,16 +151,21 @@ class FinalState {
   classify({ id, position, completed }: Ack): 'delivered' | 'restored' | 'unknown' | Loss {
     const { reads, messages } = this.#observations;
     const coveringRead = reads[this.#readByPosition.get(position)];
+
+    // A final read that stops short proves a loss if it began after both the acknowledgement and
+    // the last read that covered the position.
     if (position > this.#restored) {
       const last = this.#finals.endingBefore(position, Math.max(completed, coveringRead?.completed ?? 0));
       if (last !== null) {
         return { node: this.#node, read: last, replacedBy: null };
       }
     }
+
     if (coveringRead === undefined) {
       return position <= this.#restored ? 'restored' : 'unknown';
     }
     const deliveredId = coveringRead.ids[position - coveringRead.from]!;
+    // A message at another position is misplaced, but not lost.
     if (deliveredId === id || this.#hasAnywhere(id)) {
       return 'delivered';
     }
@@ -220,6 +233,7 @@ function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss
   const { message, position } = ack;
   const delivery = log.firstDelivery(ack.id);
   const seen = delivery === null ? null : reads[delivery.read]!;
+
   const nodeList = formatList(losses.map((loss) => loss.node));
   const acknowledged = `Message ${JSON.stringify(message)} was acknowledged${formatAckNode(ack)} at position ${position} (operation #${ack.completed})`;
   const outcome =
@@ -272,6 +286,9 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
       details: { message, acknowledged },
     }));
   }
+
+  // No two messages may be acknowledged at one position. If reads conflict there too, `checkLog`
+  // has reported it.
   const ackAt = new PositionTable(messages.length);
   const positions = new Float64Array(messages.length);
   acks.forEach((ack, index) => {
@@ -283,6 +300,8 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
       findings.add('split-brain', ack.completed, () => sharedPosition(acks[other]!, ack));
     }
   });
+
+  // A message that was delivered must appear at its acknowledged position in some read.
   const confirmed = confirmedBy(reads, positions);
   for (const ack of acks) {
     if (confirmed[ack.id] === 1) {

@@ -8,6 +8,7 @@ import { PositionTable } from './position-table.ts';
  * are stored and numbered in the order in which they were first read, rather than by position.
  */
 export class Log {
+  /** For each entry, its position and the ID of its message. */
   readonly positions: number[] = [];
   readonly ids: number[] = [];
   /** For each entry, the index of the first read that returned it. */
@@ -47,6 +48,7 @@ export class Log {
         this.#conflictingReads[entry] = readIndex;
         this.conflictCount++;
       }
+
       if (this.#firstReads[id] === -1) {
         this.#firstReads[id] = readIndex;
         this.#firstPositions[id] = position;
@@ -106,6 +108,7 @@ export function checkLog(observations: Observations, log: Log, findings: Anomaly
       splitBrain(observations, log, first, last),
     );
   }
+
   for (let id = 0; id < observations.messages.length; id++) {
     const delivery = log.firstDelivery(id);
     if (delivery !== null) {
@@ -128,6 +131,7 @@ function checkIntegrity(
     const delivered = `${read.node} delivered ${JSON.stringify(message)} at position ${position} (operation #${read.completed})`;
     return { sentence: `${delivered}, ${problem}.`, operations, nodes: [read.node], details: { message, position } };
   };
+
   if (broadcast === undefined) {
     findings.add('phantom', read.completed, () => describe('which was never broadcast', [read.completed]));
   } else if (broadcast.invoked > read.completed) {
@@ -169,12 +173,14 @@ function toRanges(positions: readonly number[]): (readonly [first: number, last:
   return ranges;
 }
 
+/** Describes the conflict at `position`, the first of a range that ends at `last`. */
 function splitBrain({ reads, messages }: Observations, log: Log, position: number, last: number) {
   const first = reads[log.reads[log.entryAt(position)]!]!;
   const other = reads[log.conflictingReadAt(position)]!;
   const messageOf = (read: Read): string => messages[read.ids[position - read.from]!]!;
   const describe = (read: Read): string =>
     `${JSON.stringify(messageOf(read))} (boot ${read.boot}, operation #${read.completed})`;
+
   const second =
     first.node === other.node ? `and then ${describe(other)}` : `but ${other.node} delivered ${describe(other)}`;
   const more = last === position ? '' : `; nodes differ at every position from there to ${last}`;

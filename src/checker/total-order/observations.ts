@@ -131,6 +131,7 @@ class Observer {
       this.#trackMembership(operation);
       return;
     }
+
     const client = this.#clients.get(process);
     if (type === 'invoke') {
       this.#begin(operation, getOrCreate(this.#clients, process, newClient));
@@ -143,10 +144,13 @@ class Observer {
   end(): Observations {
     const { messages } = this.#ids;
     const acks = this.#broadcasts.filter(isAck);
+
+    // The message expected at each position, which helps to convert the reads to IDs.
     const expected = new PositionTable(messages.length);
     for (const { position, id } of acks) {
       expected.set(position, id);
     }
+
     // Process the reads only now, when every broadcast message already has its ID. A message's ID
     // then equals its index in `broadcasts`, and any higher ID marks a message that was delivered
     // but never broadcast.
@@ -157,6 +161,7 @@ class Observer {
     for (const { node } of reads) {
       this.#nodes.add(node);
     }
+
     return {
       messages,
       broadcasts: this.#broadcasts,
@@ -180,6 +185,7 @@ class Observer {
     if (f === 'deliveries' || f === 'open-session') {
       return;
     }
+
     if (typeof message !== 'string') {
       throw malformed(invocation, 'the value of a broadcast must be a string');
     }
@@ -187,6 +193,7 @@ class Observer {
     if (!this.#ids.add(message)) {
       throw malformed(invocation, `message ${JSON.stringify(message)} is broadcast twice`);
     }
+
     client.broadcast = {
       id,
       message,
@@ -211,11 +218,13 @@ class Observer {
       }
       return;
     }
+
     broadcast.outcome = type;
     broadcast.completed = completion.index;
     if (type !== 'ok') {
       return;
     }
+
     const { message, position } = broadcastValue(completion);
     if (message !== broadcast.message) {
       this.#mismatchedAcks.push({ broadcast, acknowledged: message });
@@ -268,8 +277,10 @@ function inferSnapshots(reads: readonly Read[], joined: ReadonlySet<string>): Re
     }
     firstPositions.set(bootOf(read), Math.min(read.from, firstPositions.get(bootOf(read)) ?? read.from));
   }
+
   return reads.map((read) => {
     const { requestedFrom, from, boot, node, restored } = read;
+    // The response starts later than asked, and no read of this boot returned anything earlier.
     const skipsPrefix =
       requestedFrom !== null && from > requestedFrom && (firstPositions.get(bootOf(read)) ?? from) >= from;
     return skipsPrefix && (boot > 1 || joined.has(node)) ? { ...read, restored: Math.max(restored, from - 1) } : read;
@@ -278,6 +289,7 @@ function inferSnapshots(reads: readonly Read[], joined: ReadonlySet<string>): Re
 
 function parseNodeNames(value: unknown): readonly string[] {
   const { node, nodes } = recordOf(value);
+  // The value may be a name, a list of names, `{node}` or `{nodes}`.
   return [value, node, nodes].flat().filter((name) => typeof name === 'string');
 }
 

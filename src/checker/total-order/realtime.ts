@@ -40,6 +40,9 @@ export class PositionClaims {
     this.#sources = new Int32Array(capacity);
     this.#positions = new Float64Array(capacity);
     this.#completions = new Float64Array(capacity);
+
+    // Merge the two lists by completion. One extra round, with a dummy acknowledgement that `#add`
+    // ignores, takes the reads after the last real one.
     let next = 0;
     for (let ack = 0; ack <= acks.length; ack++) {
       const { completed, position } = acks[ack] ?? { completed: Number.POSITIVE_INFINITY, position: 0 };
@@ -64,6 +67,7 @@ export class PositionClaims {
     this.length++;
   }
 
+  /** Returns Infinity beyond the last claim, which ends a scan by time. */
   completed(index: number): number {
     return index < this.length ? this.#completions[index]! : Number.POSITIVE_INFINITY;
   }
@@ -108,6 +112,7 @@ export function checkRealtimeOrder(
   findings: AnomalyCollector,
 ): void {
   const { acks, reads, messages } = observations;
+
   // Each message's lowest known position, or Infinity, and the operation that proves it.
   const lowest = new Float64Array(messages.length).fill(Number.POSITIVE_INFINITY);
   const proofs = new Float64Array(messages.length);
@@ -123,6 +128,9 @@ export function checkRealtimeOrder(
     lowest[id] = position;
     proofs[id] = reads[log.reads[entry]!]!.completed;
   });
+
+  // Sweep over the broadcasts in invocation order. `highest` is the index of the claim with the
+  // highest position among those completed so far, or -1 before the first.
   let highest = -1;
   let scannedCount = 0;
   for (const { id, message, invoked } of observations.broadcasts) {
@@ -131,6 +139,7 @@ export function checkRealtimeOrder(
         highest = scannedCount;
       }
     }
+
     const position = lowest[id]!;
     if (highest < 0 || position > claims.position(highest)) {
       continue;
@@ -140,6 +149,7 @@ export function checkRealtimeOrder(
     if (isPremature(observations, log, id)) {
       continue;
     }
+
     const before = claims.claim(highest);
     const earlier =
       before.deliveredBy === null
@@ -168,6 +178,7 @@ export function checkPositionGaps(
   if (findings.total > 0) {
     return;
   }
+
   const { broadcasts } = observations;
   let invokedCount = 0;
   for (let index = 0; index < claims.length; index++) {
@@ -177,6 +188,7 @@ export function checkPositionGaps(
     if (claims.position(index) <= invokedCount) {
       continue;
     }
+
     const claim = claims.claim(index);
     const count = invokedCount;
     findings.add('gap', claim.completed, () => ({

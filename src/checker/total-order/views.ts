@@ -21,11 +21,13 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
   }
   const views = groupViews(observations);
   checkDuplicates(observations, log, new Set(views.values()), findings);
+
   // If the reads agree on the message at every position, all nodes delivered in the same order, so
   // there is nothing to compare.
   if (log.conflictCount === 0) {
     return;
   }
+
   const inThisView = new FirstDeliveries(observations);
   const inOtherView = new FirstDeliveries(observations);
   for (const [conflictingView, others] of pairConflictingViews(observations, log, views)) {
@@ -39,6 +41,7 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
 
 function checkResponseGap(read: Read, findings: AnomalyCollector): void {
   const { requestedFrom, from, node } = read;
+  // A response may start late if it is empty, or if a snapshot covers what it skips.
   if (requestedFrom === null || from <= requestedFrom || read.ids.length === 0 || from - 1 <= read.restored) {
     return;
   }
@@ -86,6 +89,7 @@ function checkDuplicates(
       duplicate(observations.messages[id]!, first, second),
     );
   };
+
   duplicatesInViews(observations, views, report);
   duplicatesInLog(observations, log, report);
 }
@@ -93,10 +97,13 @@ function checkDuplicates(
 type Report = (id: number, first: Delivery, second: Delivery) => void;
 
 function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>, report: Report): void {
+  // For each message, the number (from 1) of the last view that had it. The next two tables are
+  // valid only for that view, so they never need clearing.
   const lastView = new Int32Array(messages.length);
   const positionOf = new Float64Array(messages.length);
   /** For each message, the index of the read that returned it, within the current boot's reads. */
   const readOf = new Int32Array(messages.length);
+
   let viewId = 0;
   for (const { reads } of views) {
     viewId++;
@@ -119,6 +126,7 @@ function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>,
 }
 
 function duplicatesInLog({ messages, reads }: Observations, log: Log, report: Report): void {
+  // For each message, its first entry in the log, or -1.
   const entryOf = new Int32Array(messages.length).fill(-1);
   log.positions.forEach((position, entry) => {
     if (log.hasConflict(position)) {
@@ -268,6 +276,9 @@ function checkOrder(
     inThisView: inThisView.delivery(id),
     inOtherView: inOtherView.delivery(id),
   });
+
+  // Walk in this view's order. `last` is the message so far that the other view delivered latest,
+  // so any message that the other view has before it is reordered.
   let last = shared[0];
   for (const next of shared) {
     if (last === undefined || inOtherView.position(next) >= inOtherView.position(last)) {

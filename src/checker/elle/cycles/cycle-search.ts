@@ -82,6 +82,10 @@ function nodeOf(pair: number): number {
   return Math.floor(pair / stateCount);
 }
 
+function stateOf(pair: number): number {
+  return pair % stateCount;
+}
+
 /** The cycles to search for: a class within a scope. */
 interface Pattern {
   readonly cycleClass: CycleClass;
@@ -137,7 +141,7 @@ export class CycleSearch {
   /** The highest position in `#order` of any goal of the current search. */
   #maxRank = 0;
   /** The number of the current breadth-first search. */
-  #search = 0;
+  #searchNumber = 0;
   /** The edges that the current `find` has traversed. */
   #steps = 0;
 
@@ -225,10 +229,12 @@ export class CycleSearch {
       const headCopy = copyEnteredBy(edgeKinds.rw, beforeRw);
       return Uint8Array.from(heads, (head, anchor) => {
         const tail = tails[anchor]!;
-        return components[2 * head + headCopy] === components[2 * tail + 1] ? 1 : 0;
+        return components[productNode(head, headCopy)] === components[productNode(tail, 1)] ? 1 : 0;
       });
     }
 
+    // Otherwise, look for a path back in the graph of allowed edges. Its order also prunes the
+    // searches that follow.
     const paths = filterEdges(
       graph,
       (kind, from) => hasKind(allowed, kind) && !(updatesOnly && this.#isReadOnly(from)),
@@ -262,16 +268,16 @@ export class CycleSearch {
     pattern: Pattern,
     maxLength: number,
   ): readonly CycleStep[] | null {
-    this.#search++;
+    this.#searchNumber++;
     this.#maxRank = 0;
     for (const tail of tails) {
-      this.#tails[tail] = this.#search;
+      this.#tails[tail] = this.#searchNumber;
       this.#maxRank = Math.max(this.#maxRank, this.#rankOf(tail));
     }
 
     const { anchor, beforeRw } = pattern.cycleClass;
     const start = pairOf(head, hasKind(beforeRw, anchor) ? allowsRwNext : 0);
-    this.#visits[start] = this.#search;
+    this.#visits[start] = this.#searchNumber;
     this.#parents[start] = none;
     let frontier: Frontier = { length: 1, helpers: [], transactions: [] };
     this.#enqueue(frontier, start);
@@ -309,21 +315,21 @@ export class CycleSearch {
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
       this.#steps++;
       const kind = edgeKindOf(edges[i]!);
-      const state = nextState(pair % stateCount, kind, pattern);
+      const state = nextState(stateOf(pair), kind, pattern);
       if (state === none) {
         continue;
       }
 
       const target = targetOf(edges[i]!);
       const next = pairOf(target, state);
-      if (this.#visits[next] === this.#search || this.#rankOf(target) > this.#maxRank) {
+      if (this.#visits[next] === this.#searchNumber || this.#rankOf(target) > this.#maxRank) {
         continue;
       }
-      this.#visits[next] = this.#search;
+      this.#visits[next] = this.#searchNumber;
       this.#parents[next] = pair;
       this.#kinds[next] = kind;
 
-      const isGoal = this.#tails[target] === this.#search && (state & goalState) === goalState;
+      const isGoal = this.#tails[target] === this.#searchNumber && (state & goalState) === goalState;
       if (!isGoal) {
         this.#enqueue(into, next);
       } else if (into.length <= maxLength) {
@@ -367,7 +373,8 @@ export class CycleSearch {
       if (i > 0 && !isHelperEdge(hop.kind)) {
         kind = hop.kind;
       }
-      if (hop.node >= transactions && i < path.length - 1) {
+      const isInnerHelper = hop.node >= transactions && i < path.length - 1;
+      if (isInnerHelper) {
         return;
       }
       const source = nodes[from]!;
@@ -376,7 +383,8 @@ export class CycleSearch {
       from = hop.node;
     });
 
-    return new Set(steps.map((step) => step.from)).size === steps.length ? steps : null;
+    const isSimple = new Set(steps.map((step) => step.from)).size === steps.length;
+    return isSimple ? steps : null;
   }
 }
 
@@ -422,10 +430,14 @@ function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
         continue;
       }
       const toCopy = isHelperEdge(kind) ? fromCopy : copyEnteredBy(kind, beforeRw);
-      builder.add(2 * from + fromCopy, 2 * to + toCopy, kind);
+      builder.add(productNode(from, fromCopy), productNode(to, toCopy), kind);
     }
   });
   return builder.build();
+}
+
+function productNode(node: number, copy: number): number {
+  return 2 * node + copy;
 }
 
 /** Returns the copy of its target that an edge enters in the `productGraph`. */

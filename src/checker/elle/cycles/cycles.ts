@@ -60,7 +60,8 @@ export function noCycles(dependencies: number): Cycles {
 export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const { transactions } = analysis;
   const { scopes, forbidden } = request;
-  const builder = new GraphBuilder(transactions.count, 2 * transactions.owners.length + 3 * transactions.count);
+  const estimatedEdges = 2 * transactions.owners.length + 3 * transactions.count;
+  const builder = new GraphBuilder(transactions.count, estimatedEdges);
   analysis.addDependencies(builder);
   const dependencies = builder.edgeCount;
   if (scopes.includes('process')) {
@@ -223,15 +224,17 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
   const reasons = steps.map((step) => explainStep(analysis, step));
   const names = abbreviate(members, maxExplainedEdges, (member) => txnName(transactions, member));
   const explanation = reasons.slice(0, maxExplainedEdges).join('; ');
+  const indexAt = (position: number): number | null => (position === none ? null : transactions.indices[position]!);
 
+  const ellipsis = members.length > maxExplainedEdges ? '; and so on' : '';
   return {
-    sentence: `${formatList(names)} form a cycle: ${explanation}${members.length > maxExplainedEdges ? '; and so on' : ''}.`,
+    sentence: `${formatList(names)} form a cycle: ${explanation}${ellipsis}.`,
     operations: operationIndices(transactions, members),
     details: {
       transactions: members.map((member) => ({
         transaction: transactionId(transactions, member),
-        invocation: transactions.indices[transactions.invocations[member]!] ?? null,
-        completion: transactions.indices[transactions.completions[member]!] ?? null,
+        invocation: indexAt(transactions.invocations[member]!),
+        completion: indexAt(transactions.completions[member]!),
       })),
       edges: steps.map(({ from, to, kind }, i) => ({
         from: transactionId(transactions, from),

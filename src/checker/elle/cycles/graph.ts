@@ -106,6 +106,8 @@ export class GraphBuilder {
     const suffixChain = this.#chain(writers.toReversed()).reverse();
     const positionOf = new Map(writers.map((writer, position) => [writer, position]));
     for (const reader of readers) {
+      // A reader that is no writer counts as standing after them all, so one edge reaches every
+      // writer.
       const position = positionOf.get(reader) ?? writers.length;
       const before = prefixChain[position - 1];
       const after = suffixChain[position + 1];

@@ -44,19 +44,22 @@ export function tryOrders<Violation>(
   findViolations: (subgraph: Subgraph, order: UnreadOrder) => readonly Violation[],
 ): OrderAttempt<Violation> {
   const maxOrders = Math.max(minOrders, Math.floor(maxEdges / (subgraph.graph.edges.length + 1)));
-  let first: readonly Violation[] | null = null;
+  let first: readonly Violation[] = [];
   let tried = 0;
   for (const order of enumerateOrders(unread)) {
-    if (tried++ === maxOrders) {
-      return { outcome: 'undecided', first: first ?? [] };
+    if (tried === maxOrders) {
+      return { outcome: 'undecided', first };
     }
     const violations = findViolations(withOrder(subgraph, unread, order), order);
     if (violations.length === 0) {
       return { outcome: 'possible', first: [] };
     }
-    first ??= violations;
+    if (tried === 0) {
+      first = violations;
+    }
+    tried++;
   }
-  return { outcome: 'impossible', first: first ?? [] };
+  return { outcome: 'impossible', first };
 }
 
 /** Yields every combination of one permutation for each key. */

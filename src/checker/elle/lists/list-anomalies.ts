@@ -28,6 +28,16 @@ export function reportListAnomalies(order: ListOrder, report: ReportAnomaly): vo
   scan.checkOrders();
 }
 
+/** What is wrong with a read. */
+interface ReadProblem {
+  /** The rest of a sentence that begins like `T5 read x = [1 2]`. */
+  readonly detail: string;
+  /** The element that proves it. */
+  readonly element?: string;
+  /** The other transactions involved. */
+  readonly others?: readonly number[];
+}
+
 class ListScan {
   readonly #order: ListOrder;
   readonly #transactions: Transactions;
@@ -94,6 +104,7 @@ class ListScan {
       this.#reportDuplicate(mop, lists.duplicateAt(read));
     }
 
+    // The read is a prefix of its chain, so it has a bad element only if it reaches that far.
     const length = lists.length(read);
     const chain = lists.chain(read);
     const elements = lists.versionsOf(chain);
@@ -222,6 +233,7 @@ class ListScan {
     const { owners, operands, versions, keys, writes } = this.#transactions;
     this.#reportRead('G1b', mop, () => {
       const writer = owners[write]!;
+      // Find the writer's next append to the key. There is one, since this append is intermediate.
       let next = write + 1;
       while (writes[next] !== 1 || keys[next] !== keys[write]) {
         next++;
@@ -242,7 +254,8 @@ class ListScan {
       const other = findLongerRead(this.#order, keys[mop]!, common);
       const element = this.#elementAt(mop, common);
       const otherElement = this.#elementAt(other, common);
-      const detail = `, but ${this.#describeRead(other)}: neither is a prefix of the other; at position ${common + 1}, the first has ${element} and the second ${otherElement}`;
+      const difference = `at position ${common + 1}, the first has ${element} and the second ${otherElement}`;
+      const detail = `, but ${this.#describeRead(other)}: neither is a prefix of the other; ${difference}`;
       return { detail, others: [owners[other]!] };
     });
   }
@@ -379,7 +392,8 @@ class ListScan {
     this.#reportRead('G-cursor', read, () => {
       const name = txnName(this.#transactions, owners[write]!);
       const other = txnName(this.#transactions, next);
-      const detail = ` and then appended ${versions.format(version)} to it, but ${other} had appended in between, which ${name} did not see`;
+      const interference = `${other} had appended in between, which ${name} did not see`;
+      const detail = ` and then appended ${versions.format(version)} to it, but ${interference}`;
       return { detail, others: [next] };
     });
   }
@@ -402,8 +416,10 @@ class ListScan {
       const { key } = versions.labels(version);
       const lost = versions.format(aborted);
       const committed = versions.format(version);
+      const writerName = txnName(this.#transactions, writer);
+      const failedName = txnName(this.#transactions, failed);
       return {
-        sentence: `${txnName(this.#transactions, writer)} appended ${committed} to ${key} after ${lost} from ${txnName(this.#transactions, failed)}, which failed.`,
+        sentence: `${writerName} appended ${committed} to ${key} after ${lost} from ${failedName}, which failed.`,
         operations: operationIndices(this.#transactions, [failed, writer]),
         details: { key, element: lost },
       };
@@ -411,20 +427,16 @@ class ListScan {
   }
 
   /**
-   * Reports an anomaly in the read `mop`. `describe` returns a description of the problem, the
-   * element that proves it, and the other transactions involved.
+   * Reports an anomaly in the read `mop`. `describe` is called only if the anomaly is listed.
    */
-  #reportRead(
-    kind: string,
-    mop: number,
-    describe: () => { readonly detail: string; readonly element?: string; readonly others?: readonly number[] },
-  ): void {
+  #reportRead(kind: string, mop: number, describe: () => ReadProblem): void {
     this.#report(kind, this.#transactions.owners[mop]!, () => {
-      const { detail, others = [], ...element } = describe();
+      const { detail, others = [], element } = describe();
+      const key = this.#key(mop);
       return {
         sentence: `${this.#describeRead(mop)}${detail}.`,
         operations: operationIndices(this.#transactions, [...others, this.#transactions.owners[mop]!]),
-        details: { key: this.#key(mop), ...element },
+        details: element === undefined ? { key } : { key, element },
       };
     });
   }

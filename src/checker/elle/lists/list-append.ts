@@ -39,6 +39,7 @@ import { reportReversedAppends } from './reversed-appends.ts';
  * Alvaro 2020). Appends that no read observes are ordered last.
  */
 export function analyzeLists(history: Iterable<Operation>): Analysis {
+  // The lists need the table of versions, which the reader passes to this callback before it reads.
   let lists!: ReadLists;
   const transactions = readTransactions(history, (versions) => {
     lists = new ReadLists(versions);
@@ -223,7 +224,8 @@ class ListAnalysis implements Analysis {
       const second = txnName(this.transactions, to);
       const first = txnName(this.transactions, from);
       const { key, value: element } = this.transactions.versions.labels(version);
-      const after = `${second} appended ${element} to ${key} after ${first} appended ${this.transactions.versions.format(before)}`;
+      const earlierElement = this.transactions.versions.format(before);
+      const after = `${second} appended ${element} to ${key} after ${first} appended ${earlierElement}`;
       return isUnread ? `${after}, the last element observed in any read of ${key}` : after;
     }
     return null;

@@ -53,6 +53,7 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
     const longest = lists.longestChainOf(key);
     longestChains[key] = longest;
     offsets[key] = successorCount;
+    // One entry for each length that a read can have, including 0.
     successorCount += (longest === none ? 0 : lists.versionsOf(longest).length) + 1;
     if (longest === none) {
       continue;
@@ -69,6 +70,8 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
   }
 
   const unread = findUnreadWriters(transactions, lists);
+
+  // Walk each list backwards, remembering the nearest writer that follows.
   const successors = new Int32Array(successorCount).fill(none);
   longestChains.forEach((longest, key) => {
     if (longest === none) {

@@ -11,14 +11,14 @@ interface Session {
   /** The micro-operation that read the longest list, or `none`. */
   read: number;
   /** The length of the longest list that the process has read. */
-  length: number;
+  readLength: number;
   /** The micro-operation that appended the last element, or `none`. */
   append: number;
   /**
    * The position of the last element that the process appended, or Infinity if no read observed
    * that element.
    */
-  position: number;
+  appendPosition: number;
 }
 
 /**
@@ -36,7 +36,7 @@ export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly):
     }
     const sessionFor = (key: number): Session => {
       const id = processes[transaction]! * versions.keyCount + key;
-      return getOrCreate(sessions, id, () => ({ read: none, length: 0, append: none, position: none }));
+      return getOrCreate(sessions, id, () => ({ read: none, readLength: 0, append: none, appendPosition: none }));
     };
 
     // Check all accesses before recording any, because session guarantees do not constrain the
@@ -100,29 +100,30 @@ function checkAccess(
     report(kind, order.transactions.owners[mop]!, () => describeViolation(order, earlier, mop));
 
   if (isAppend) {
-    if (session.position > position) {
+    if (session.appendPosition > position) {
       reportAfter(session.append, 'non-monotonic-writes');
     }
-    if (session.length > position) {
+    if (session.readLength > position) {
       reportAfter(session.read, 'missing-read-write-dependency');
     }
   } else {
-    if (session.length > position) {
+    if (session.readLength > position) {
       reportAfter(session.read, 'non-monotonic-reads');
     }
-    if (session.position >= position) {
+    // A list of length n has only the positions below n.
+    if (session.appendPosition >= position) {
       reportAfter(session.append, 'missing-your-writes');
     }
   }
 }
 
 function recordAccess(session: Session, { mop, isAppend, position }: Access): void {
-  if (isAppend && position > session.position) {
+  if (isAppend && position > session.appendPosition) {
     session.append = mop;
-    session.position = position;
-  } else if (!isAppend && position > session.length) {
+    session.appendPosition = position;
+  } else if (!isAppend && position > session.readLength) {
     session.read = mop;
-    session.length = position;
+    session.readLength = position;
   }
 }
 

@@ -34,11 +34,11 @@ export class ReadLists {
   readonly #versions: Versions;
   readonly #chains: Chain[] = [];
   /** For each key, the IDs of the lists stored for its reads. */
-  readonly #chainsOf: number[][] = [];
+  readonly #chainsByKey: number[][] = [];
   /** For each key, the ID of the longest list read from it. */
   readonly #longestChains: number[] = [];
   /** For each read, the ID of the stored list of which its result is a prefix, or `none`. */
-  readonly #chainOf = new IntList();
+  readonly #chainByRead = new IntList();
   readonly #lengths = new IntList();
   /** For each version, 1 if any read observed it. */
   readonly #seen = new IntList();
@@ -58,7 +58,7 @@ export class ReadLists {
     }
     const id = this.#lengths.length;
     this.#lengths.push(list.length);
-    this.#chainOf.push(list.length === 0 ? none : this.#findOrAddChain(key, list));
+    this.#chainByRead.push(list.length === 0 ? none : this.#findOrAddChain(key, list));
     return id;
   }
 
@@ -71,7 +71,7 @@ export class ReadLists {
    * returned an empty list.
    */
   chain(read: number): number {
-    return this.#chainOf.at(read);
+    return this.#chainByRead.at(read);
   }
 
   /** Returns the IDs of a stored list's elements, in order. */
@@ -92,8 +92,9 @@ export class ReadLists {
 
   /** The position of the first duplicate element in a read, or `none`. */
   duplicateAt(read: number): number {
-    const i = this.#chains[this.chain(read)]?.duplicateAt ?? none;
-    return i < this.length(read) ? i : none;
+    const position = this.#chains[this.chain(read)]?.duplicateAt ?? none;
+    // The read may end before the duplicate in its chain.
+    return position < this.length(read) ? position : none;
   }
 
   get chainCount(): number {
@@ -106,7 +107,7 @@ export class ReadLists {
   }
 
   chainsOf(key: number): readonly number[] {
-    return this.#chainsOf[key] ?? [];
+    return this.#chainsByKey[key] ?? [];
   }
 
   /** Returns the ID of the longest list read from a key, or `none`. */
@@ -128,8 +129,8 @@ export class ReadLists {
   }
 
   #findOrAddChain(key: number, list: readonly unknown[]): number {
-    this.#chainsOf[key] ??= [];
-    const chains = this.#chainsOf[key];
+    this.#chainsByKey[key] ??= [];
+    const chains = this.#chainsByKey[key];
     for (let i = 0; i < chains.length && i < maxComparedChains; i++) {
       const id = chains[i]!;
       const chain = this.#chains[id]!;
@@ -143,7 +144,8 @@ export class ReadLists {
     }
 
     const chain: Chain = { elements: [], versions: [], duplicateAt: none };
-    const id = this.#chains.push(chain) - 1;
+    const id = this.#chains.length;
+    this.#chains.push(chain);
     chains.push(id);
     this.#extend(key, id, list);
     return id;
@@ -186,6 +188,7 @@ export class ReadLists {
 function isPrefixCompatible(elements: readonly Value[], list: readonly unknown[]): boolean {
   const minLength = Math.min(elements.length, list.length);
   for (let i = 0; i < minLength; i++) {
+    // Most elements are primitives, which need no conversion.
     if (elements[i] !== list[i] && elements[i] !== toValue(list[i])) {
       return false;
     }

@@ -134,8 +134,11 @@ function appendPosition(
 function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: () => number): void {
   writes.sort((a, b) => a.position - b.position);
   const chain = writes.map(({ transaction, position }) => {
+    // A path through `observed` or `overwritten` comes from this write or an earlier one. A path
+    // through `missed` leads to this write or a later one.
     const links = { observed: addNode(), overwritten: addNode(), missed: addNode() };
     graph.add(links.missed, transaction, edgeKinds.via);
+    // An append without a position is not known to precede anything.
     if (position !== Number.POSITIVE_INFINITY) {
       graph.add(transaction, links.observed, edgeKinds.wr);
       graph.add(transaction, links.overwritten, edgeKinds.ww);

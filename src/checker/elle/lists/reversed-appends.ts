@@ -71,7 +71,8 @@ function describeReversal(order: ListOrder, writer: number, first: number, secon
   const element = versions.format(earlier);
   const next = versions.format(later);
   const relation = positions[earlier] === none ? 'but without' : 'before';
-  const observed = `${txnName(transactions, reader)} read ${formatRead(order, read)}, with ${next} ${relation} ${element}`;
+  const readerName = txnName(transactions, reader);
+  const observed = `${readerName} read ${formatRead(order, read)}, with ${next} ${relation} ${element}`;
   return {
     sentence: `${observed}, though ${txnName(transactions, writer)} appended ${element} first and then ${next}.`,
     operations: operationIndices(transactions, [writer, reader]),

@@ -105,7 +105,8 @@ function undecidedReason(name: string, decision: OrderDecision): string {
   if (decision.kind !== 'undecided') {
     return `no violation of ${name} found, but it can only be confirmed through a stronger model, which is violated`;
   }
+  const search = `the search for a version order that satisfies ${name}`;
   return decision.reason === 'time'
-    ? `the search for a version order that satisfies ${name} timed out`
-    : `the search for a version order that satisfies ${name} reached its step limit; record the database's version numbers in the history to decide it`;
+    ? `${search} timed out`
+    : `${search} reached its step limit; record the database's version numbers in the history to decide it`;
 }

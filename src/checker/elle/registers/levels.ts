@@ -55,8 +55,21 @@ type SearchLevel = { readonly rule: OrderRule; readonly scope: Scope };
 type Saturation = { readonly kind: 'saturated'; readonly graph: Graph } | Exclude<OrderDecision, { kind: 'holds' }>;
 
 /**
- * Decides which isolation levels a register history satisfies. `known` lists the pairs of versions
- * whose order is known.
+ * Order searches take turns. On its first turn, a search may take this many steps per edge in the
+ * graph. The limit grows fourfold with each round.
+ */
+const stepsPerEdge = 20;
+const stepLimitGrowth = 4;
+
+/**
+ * The maximum number of edges to try when looking for a short cycle. Each attempt finds the
+ * shortest cycle through one edge.
+ */
+const maxCycleAttempts = 20;
+
+/**
+ * Decides which isolation levels a register history satisfies. `versionEdges` lists the pairs of
+ * versions whose order is known.
  */
 export class IsolationChecker {
   readonly #transactions: Transactions;
@@ -70,10 +83,10 @@ export class IsolationChecker {
   readonly #searches = new Map<string, OrderSearch>();
   #isStrictCache: boolean | null = null;
 
-  constructor(transactions: Transactions, accesses: Accesses, known: readonly VersionEdge[]) {
+  constructor(transactions: Transactions, accesses: Accesses, versionEdges: readonly VersionEdge[]) {
     this.#transactions = transactions;
     this.#accesses = accesses;
-    this.#versionEdges = known;
+    this.#versionEdges = versionEdges;
   }
 
   /** Number of reads of keys that some transaction writes. */
@@ -127,23 +140,23 @@ export class IsolationChecker {
         const graph = this.#graphOf(scope);
         // The edges that carry causality. Overwriting a value (ww) does not, because the later
         // writer need not have seen it.
-        const known = this.#versionEdges.length === 0 ? graph : filterEdges(graph, (kind) => kind !== edgeKinds.ww);
-        return this.#checkCausal(graph, scope, budget, known);
+        const causality = this.#versionEdges.length === 0 ? graph : filterEdges(graph, (kind) => kind !== edgeKinds.ww);
+        return this.#checkCausal(graph, scope, budget, causality);
       }
     }
   }
 
   /**
-   * Decides causal consistency. `known` is the part of `graph` that carries causality: a
-   * transaction must see the writes of every transaction that has a path to it in `known`.
+   * Decides causal consistency. `causality` is the part of `graph` that carries causality: a
+   * transaction must see the writes of every transaction that has a path to it in `causality`.
    */
-  #checkCausal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
+  #checkCausal(graph: Graph, scope: Scope, budget: SearchBudget, causality = graph): OrderDecision {
     const sorted = topologicalSort(graph);
     if (sorted === null) {
       return { kind: 'violated', cycle: null };
     }
-    const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
-    return orders === null ? budgetExhausted(budget) : this.#checkAcyclic(graph, orders, known);
+    const orders = causalOrders(this.#accesses, causality, sorted, this.#sessionPredecessors(scope), budget);
+    return orders === null ? budgetExhausted(budget) : this.#checkAcyclic(graph, orders, causality);
   }
 
   /**
@@ -156,11 +169,13 @@ export class IsolationChecker {
    *    each of their two orders.
    */
   #checkPsi(scope: Scope, budget: SearchBudget): OrderDecision {
+    // Snapshot isolation implies this level, and has a faster search.
     if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') {
       return { kind: 'holds' };
     }
 
     let steps = budget.steps;
+    // The first contradiction found, which is reported if every branch fails.
     let refuted: OrderDecision | null = null;
     // Each entry is a branch of the search: the write orders that it assumes.
     const pending: (readonly Edge[])[] = [[]];
@@ -229,7 +244,7 @@ export class IsolationChecker {
         return { kind: 'violated', cycle: null };
       }
 
-      const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
+      const orders = causalOrders(this.#accesses, known, sorted, this.#sessionPredecessors(scope), budget);
       if (orders === null || budget.deadlineReached()) {
         return budgetExhausted(budget);
       }
@@ -303,6 +318,7 @@ export class IsolationChecker {
           return decision;
         }
         if (decision.kind === 'violated') {
+          // A stricter level is impossible, which says nothing about the requested one.
           pending.delete(level);
         }
         last = search;
@@ -318,9 +334,12 @@ export class IsolationChecker {
   /** Returns the levels that imply this level, strictest first and ending with the level itself. */
   #strictestFirst(rule: OrderRule, scope: Scope): SearchLevel[] {
     const rules: readonly OrderRule[] = rule === 'serial' ? [rule] : ['serial', rule];
-    return scopes
-      .slice(scopes.indexOf(scope))
-      .filter((candidate) => candidate === scope || candidate !== 'realtime' || this.#hasRealtimeOrder)
+    const implyingScopes = scopes.slice(scopes.indexOf(scope));
+    // Real-time order implies the weaker scopes only if it includes each session's order.
+    const usableScopes = implyingScopes.filter(
+      (candidate) => candidate === scope || candidate !== 'realtime' || this.#hasRealtimeOrder,
+    );
+    return usableScopes
       .reverse()
       .flatMap((candidate) => rules.map((levelRule) => ({ rule: levelRule, scope: candidate })));
   }
@@ -398,7 +417,7 @@ export class IsolationChecker {
    * Maps each transaction to the last transaction that its process completed before starting it, or
    * `none`.
    */
-  #sessionsOf(scope: Scope): Int32Array {
+  #sessionPredecessors(scope: Scope): Int32Array {
     const { count, txnAt, processes, processNames, invocations, outcomes: allOutcomes } = this.#transactions;
     const sessions = new Int32Array(count).fill(none);
     if (scope === 'data') {
@@ -414,10 +433,12 @@ export class IsolationChecker {
 
       const process = processes[transaction]!;
       const invoked = invocations[transaction]!;
-      if (invoked === position || invoked === none) {
+      const beginsHere = invoked === position || invoked === none;
+      const commitsHere = invoked !== position && allOutcomes[transaction] === outcomes.ok;
+      if (beginsHere) {
         sessions[transaction] = last[process]!;
       }
-      if (invoked !== position && allOutcomes[transaction] === outcomes.ok) {
+      if (commitsHere) {
         last[process] = transaction;
       }
     }
@@ -488,16 +509,3 @@ function shortCycleThrough(graph: Graph, edges: readonly Edge[]): readonly Edge[
 function budgetExhausted(budget: SearchBudget): Extract<OrderDecision, { kind: 'undecided' }> {
   return { kind: 'undecided', reason: budget.deadlineReached() ? 'time' : 'steps' };
 }
-
-/**
- * Order searches take turns. On its first turn, a search may take this many steps per edge in the
- * graph. The limit grows fourfold with each round.
- */
-const stepsPerEdge = 20;
-const stepLimitGrowth = 4;
-
-/**
- * The maximum number of edges to try when looking for a short cycle. Each attempt finds the
- * shortest cycle through one edge.
- */
-const maxCycleAttempts = 20;

@@ -1,6 +1,8 @@
 // The search that decides serializability, snapshot isolation and prefix consistency for registers.
 // `Replay` finds the first read that the current order gets wrong, `OrderSearch` chooses an edge
 // that repairs it, and `EventOrder` reorders the events to fit that edge.
+//
+// Transaction `t` reads at node `t`, and writes at node `t + writeOffset` (see `events.ts`).
 
 import { IntList } from '../../int-list.ts';
 import { edgeKinds, shortestPath } from '../cycles/graph.ts';
@@ -134,16 +136,16 @@ export class OrderSearch {
     }
 
     if (firstConflict !== null) {
-      this.#add(order, second, firstConflict, null);
+      this.#addForced(order, second, firstConflict);
     } else if (secondConflict !== null) {
-      this.#add(order, first, secondConflict, null);
+      this.#addForced(order, first, secondConflict);
     } else {
       // Neither ordering creates a cycle, so choose the one that changes the current topological
       // order less.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
       const chosen = isFirstNearer ? first : second;
       const other = isFirstNearer ? second : first;
-      this.#add(order, chosen, null, other);
+      this.#addGuess(order, chosen, other);
     }
     return null;
   }
@@ -156,17 +158,20 @@ export class OrderSearch {
     const last = conflict.at(-1)!;
     const other = this.#alternatives[last]!;
     order.rollBackTo(last);
-    this.#add(order, other, conflict.slice(0, -1), null);
+    this.#addForced(order, other, conflict.slice(0, -1));
   }
 
-  /**
-   * Adds an edge that is either forced by the guesses in `causes`, or is a guess with the
-   * alternative `other`.
-   */
-  #add(order: EventOrder, edge: InferredEdge, causes: Choices | null, other: InferredEdge | null): void {
+  /** Adds an edge that follows from the guesses in `causes`. */
+  #addForced(order: EventOrder, edge: InferredEdge, causes: Choices): void {
     this.#addedEdges[order.addedCount] = edge;
-    this.#alternatives[order.addedCount] = other;
+    this.#alternatives[order.addedCount] = null;
     order.add(edge.from, edge.to, edge.kind, causes);
+  }
+
+  #addGuess(order: EventOrder, edge: InferredEdge, alternative: InferredEdge): void {
+    this.#addedEdges[order.addedCount] = edge;
+    this.#alternatives[order.addedCount] = alternative;
+    order.add(edge.from, edge.to, edge.kind, null);
   }
 
   /**
@@ -242,11 +247,11 @@ class Replay {
   /** Each key's state after the events executed so far. */
   readonly #current: Int32Array;
   /**
-   * The undo log. `#overwritten` lists the overwritten states in order, and `#counts` records its
-   * length before each event.
+   * The undo log. `#overwritten` lists the overwritten states in order, and `#undoLengths` records
+   * its length before each event.
    */
   readonly #overwritten = new IntList();
-  readonly #counts: Int32Array;
+  readonly #undoLengths: Int32Array;
   #position = 0;
 
   constructor(events: EventGraph, order: EventOrder) {
@@ -255,7 +260,7 @@ class Replay {
     this.#order = order;
     const firstInitialState = writers.length - keyCount;
     this.#current = Int32Array.from({ length: keyCount }, (_, key) => firstInitialState + key);
-    this.#counts = new Int32Array(order.nodes.length);
+    this.#undoLengths = new Int32Array(order.nodes.length);
   }
 
   /**
@@ -266,7 +271,7 @@ class Replay {
     const { nodes } = this.#order;
     for (; this.#position < nodes.length; this.#position++) {
       const node = nodes[this.#position]!;
-      this.#counts[this.#position] = this.#overwritten.length;
+      this.#undoLengths[this.#position] = this.#overwritten.length;
       const mismatch = this.#execute(node);
       if (mismatch !== null) {
         return mismatch;
@@ -279,7 +284,7 @@ class Replay {
   rewindTo(position: number): void {
     this.#position = Math.min(position, this.#position);
     const { keys } = this.#events.accesses;
-    while (this.#overwritten.length > this.#counts[this.#position]!) {
+    while (this.#overwritten.length > this.#undoLengths[this.#position]!) {
       const state = this.#overwritten.pop();
       this.#current[keys[state]!] = state;
     }

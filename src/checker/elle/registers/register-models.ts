@@ -102,11 +102,11 @@ export function levelBoundsFor(name: string): LevelBounds | null {
  * Splits a name such as `strong-serializable` or `G1c-process` into its plain name and its scope.
  */
 function splitScope(name: string): { readonly base: string; readonly scope: Scope } {
-  const [, prefix, base = name, suffix] = /^(strong-session-|strong-)?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
-  if (prefix === 'strong-session-' || suffix === '-process') {
+  const base = name.replace(/^strong-(session-)?/, '').replace(/-(process|realtime)$/, '');
+  if (name.startsWith('strong-session-') || name.endsWith('-process')) {
     return { base, scope: 'process' };
   }
-  const isRealtime = prefix === 'strong-' || suffix === '-realtime';
+  const isRealtime = name.startsWith('strong-') || name.endsWith('-realtime');
   return { base, scope: isRealtime ? 'realtime' : 'data' };
 }
 

@@ -89,10 +89,9 @@ function markInitialReads({ operands, writes, versions }: Transactions, initial:
     if (writes[mop] === 1 || version === none) {
       continue;
     }
-    if (versions.values[version] !== initial[versions.keys.at(version)]) {
-      continue;
-    }
-    if (versions.writers.at(version) === none) {
+    const key = versions.keys.at(version);
+    const isInitialValue = versions.values[version] === initial[key];
+    if (isInitialValue && versions.writers.at(version) === none) {
       operands[mop] = none;
     }
   }
@@ -111,6 +110,7 @@ class RegisterAnalysis implements Analysis {
   /** The order that the database's revisions give. Empty if it reports none. */
   readonly #order: VersionOrder;
   readonly #mismatches: readonly Mismatch[];
+  /** For each micro-operation, 1 if it is an intermediate write. */
   readonly #intermediate: Uint8Array;
   /**
    * For each key whose initial value was also written by a transaction, the version with that
@@ -122,6 +122,7 @@ class RegisterAnalysis implements Analysis {
    * its reads prove nothing.
    */
   readonly #ambiguous: Uint8Array;
+  /** Created by the first `searchOrder`, and kept so that the next one resumes its searches. */
   #levels: IsolationChecker | null = null;
   /**
    * Each key's version order, assuming that a write replaces the version that its transaction read.
@@ -184,6 +185,7 @@ class RegisterAnalysis implements Analysis {
     this.#replacements ??= knownVersionOrder(this.transactions, this.#order);
     const finalVersions = new Set(reads.map((read) => operands[read]!));
     const isReplaced = followsAll(finalVersions, none, this.#replacements.get(key) ?? []);
+    // An intermediate write was replaced by its own transaction, so it cannot be lost.
     return (version) => this.#intermediate[versions.writers.at(version)] === 1 || !isReplaced(version);
   }
 
@@ -394,7 +396,9 @@ class RegisterAnalysis implements Analysis {
     }
     const verb = kind === 'ww' ? 'wrote' : 'read';
     const earlier = this.transactions.versions.format(version);
-    const evidence = `the database reported version ${edge.revisions?.[0]} for ${earlier} and version ${edge.revisions?.[1]} for ${value}`;
+    const earlierRevision = `version ${edge.revisions?.[0]} for ${earlier}`;
+    const laterRevision = `version ${edge.revisions?.[1]} for ${value}`;
+    const evidence = `the database reported ${earlierRevision} and ${laterRevision}`;
     return `${first} ${verb} ${name} = ${earlier}, which comes before the ${value} that ${second} wrote, as ${evidence}`;
   }
 }

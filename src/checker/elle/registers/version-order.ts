@@ -89,6 +89,7 @@ export function followsAll<Version>(
     .filter((version) => version !== initial)
     .map((version) => {
       const reached = new Set([version]);
+      // Iterating over a Set also visits the items that are added meanwhile.
       for (const current of reached) {
         for (const other of next.get(current) ?? []) {
           reached.add(other);

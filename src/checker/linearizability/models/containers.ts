@@ -66,7 +66,7 @@ function parseAction(pair: Pair, semantics: Semantics): ContainerAction | null {
     return { f: 'insert', value };
   }
   // A removal that failed because the queue was empty counts as an observation of the empty
-  // state.
+  // state. Like a failed cas, it does so only if failures carry information.
   if (outcome === 'fail') {
     const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
     return wasEmpty ? { f: 'empty' } : null;

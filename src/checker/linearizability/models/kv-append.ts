@@ -13,6 +13,14 @@ type KeyValueAction =
  */
 type KeyValueState = `=${string}` | `~${string}`;
 
+function isExact(state: KeyValueState): boolean {
+  return state.startsWith('=');
+}
+
+function textOf(state: KeyValueState): string {
+  return state.slice(1);
+}
+
 /**
  * A store that holds one string per key and supports get, put, append and cas. Strings are
  * initially empty.
@@ -30,14 +38,14 @@ export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   withoutResult: (action) => (effects[action.f] === 'observe' ? null : action),
   // Appends only extend the string, so the current string must be a prefix of whatever a later get
   // returns.
-  canReach: (state, { f, text }) => f !== 'get' || !state.startsWith('=') || text.startsWith(state.slice(1)),
+  canReach: (state, { f, text }) => f !== 'get' || !isExact(state) || text.startsWith(textOf(state)),
   anyState: '~',
   describeState: (state) => {
     if (state === '~') {
       return 'any value';
     }
-    const text = quote(state.slice(1));
-    return state.startsWith('=') ? text : `something that ends in ${text}`;
+    const text = quote(textOf(state));
+    return isExact(state) ? text : `something that ends in ${text}`;
   },
   describe: (action) => {
     const text = quote(action.text);
@@ -96,16 +104,16 @@ function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueSt
       return [`${state}${text}`];
     case 'get': {
       const observed: KeyValueState = `=${text}`;
-      if (state.startsWith('=')) {
+      if (isExact(state)) {
         return state === observed ? [state] : [];
       }
-      return text.endsWith(state.slice(1)) ? [observed] : [];
+      return text.endsWith(textOf(state)) ? [observed] : [];
     }
     case 'cas':
-      if (state.startsWith('=')) {
+      if (isExact(state)) {
         return state === `=${action.from}` ? [`=${text}`] : [];
       }
-      return action.from.endsWith(state.slice(1)) ? [`=${text}`] : [];
+      return action.from.endsWith(textOf(state)) ? [`=${text}`] : [];
     case 'differs':
       return state === `=${action.from}` ? [] : [state];
   }

@@ -17,6 +17,14 @@ import { stringify, truncateMiddle } from '../values.ts';
  */
 type LogState = `=${string}` | `~${string}`;
 
+function isExact(state: LogState): boolean {
+  return state.startsWith('=');
+}
+
+function textOf(state: LogState): string {
+  return state.slice(1);
+}
+
 /** A log in which `append` adds one value and `read` returns all values in order. */
 export const log: SequentialModel<LogState, LogAction> = {
   name: 'log',
@@ -36,12 +44,12 @@ export const log: SequentialModel<LogState, LogAction> = {
   withoutResult: (action) => (action.f === 'read' ? null : action),
   // Appends only extend the log, so the current log must be a prefix of whatever a later read
   // returns.
-  canReach: (state, action) => action.f !== 'read' || !state.startsWith('=') || action.text.startsWith(state.slice(1)),
+  canReach: (state, action) => action.f !== 'read' || !isExact(state) || action.text.startsWith(textOf(state)),
   anyState: '~',
   decide: decideLog,
   describeState: (state) => {
     const list = truncateMiddle(`[${state.slice('=,'.length)}]`);
-    return state.startsWith('=') ? list : `something that ends in ${list}`;
+    return isExact(state) ? list : `something that ends in ${list}`;
   },
   describe: (action) => {
     if (action.f === 'append') {
@@ -76,8 +84,8 @@ function step(state: LogState, action: LogAction): readonly LogState[] {
     return [`${state},${action.value}`];
   }
   const observed: LogState = `=${action.text}`;
-  if (state.startsWith('=')) {
+  if (isExact(state)) {
     return state === observed ? [state] : [];
   }
-  return action.text.endsWith(state.slice(1)) ? [observed] : [];
+  return action.text.endsWith(textOf(state)) ? [observed] : [];
 }

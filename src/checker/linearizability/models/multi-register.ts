@@ -30,17 +30,7 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
   name: 'multi-register',
   summary: 'several registers: txn reads and writes them atomically; each initially 0',
   functions: ['txn'],
-  initial: ({ initial = 0 }: Semantics) => {
-    if (!isRecord(initial)) {
-      return { defaultValue: stringify(initial), known: new Map() };
-    }
-    // JavaScript object keys are always strings, but register names in a history are usually
-    // numbers. A key that consists only of digits is therefore treated as a number.
-    const stored = Object.entries(initial).map(
-      ([name, value]) => [/^\d+$/.test(name) ? name : stringify(name), stringify(value)] as const,
-    );
-    return { defaultValue: '0', known: new Map(stored.filter(([, value]) => value !== '0')) };
-  },
+  initial: initialState,
   action: multiRegisterAction,
   step,
   stateKey: ({ defaultValue, known }) => `${defaultValue} ${[...known].sort().flat().join(' ')}`,
@@ -66,6 +56,24 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
     return { name: 'txn', outcome: `executed ${brief}`, brief: `txn (${brief})` };
   },
 };
+
+function initialState({ initial = 0 }: Semantics): MultiRegisterState {
+  if (!isRecord(initial)) {
+    return { defaultValue: stringify(initial), known: new Map() };
+  }
+
+  const defaultValue = '0';
+  const known = new Map<string, string>();
+  for (const [name, value] of Object.entries(initial)) {
+    // JavaScript object keys are always strings, but register names in a history are usually
+    // numbers. A key that consists only of digits is therefore treated as a number.
+    const register = /^\d+$/.test(name) ? name : stringify(name);
+    if (stringify(value) !== defaultValue) {
+      known.set(register, stringify(value));
+    }
+  }
+  return { defaultValue, known };
+}
 
 function multiRegisterAction({ invocation, completion }: Pair, semantics: Semantics): MultiRegisterAction | null {
   const outcome = completion?.type ?? 'info';

@@ -44,7 +44,8 @@ export const set: SequentialModel<SetState, SetAction> = {
   decide: decideSet,
   describeState: ({ others, known }) => {
     const members = [...known].filter(([, isMember]) => isMember).map(([element]) => element);
-    return truncateMiddle(`{${members.sort().join(', ')}}${others === 'unknown' ? ' and perhaps others' : ''}`, 120);
+    const caveat = others === 'unknown' ? ' and perhaps others' : '';
+    return truncateMiddle(`{${members.sort().join(', ')}}${caveat}`, 120);
   },
   describe,
 };
@@ -58,6 +59,7 @@ function setAction(pair: Pair, semantics: Semantics): SetAction | null {
   const { f } = invocation;
   if (f === 'add' || f === 'remove') {
     const result = completion?.type === 'ok' ? completion.value : null;
+    // A boolean result says whether the set changed, unless it merely echoes the element.
     const changed = typeof result === 'boolean' && result !== invocation.value ? result : null;
     return { f, element: requireValue(invocation), changed };
   }

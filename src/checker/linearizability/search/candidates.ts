@@ -89,7 +89,8 @@ export class Candidates {
         continue;
       }
 
-      const canWait = (overwrites || !isRequired) && call !== completing && !(overwrites && completingNeedsHiding);
+      const isDue = call === completing || (overwrites && completingNeedsHiding);
+      const canWait = (overwrites || !isRequired) && !isDue;
       const next = config.transitions.step(config.state, config.action[call]!);
       if (next >= 0) {
         this.#consider(call, next, canWait);
@@ -101,7 +102,8 @@ export class Candidates {
       }
     }
 
-    // Reverse the new candidates, because the stack is last in, first out.
+    // Reverse the new candidates, because the stack is last in, first out. This also reverses each
+    // pair, so a call is popped before its state.
     this.stack.view().subarray(start).reverse();
   }
 

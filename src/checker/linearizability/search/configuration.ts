@@ -21,7 +21,7 @@ export class SearchConfiguration {
   readonly timeline: CallTimeline;
   readonly calls: readonly Call[];
   /** For each call, 1 if it definitely took effect. */
-  readonly #isRequired: Int32Array;
+  readonly #opensAsRequired: Int32Array;
   /**
    * Four arrays indexed by call. `action` holds the number that identifies the call's action. The
    * others hold 1 for true and 0 for false: `observes` if the call never changes the state,
@@ -57,11 +57,11 @@ export class SearchConfiguration {
     this.#callInSlot = new Int32Array(32 * wordCount).fill(-1);
 
     this.action = new Int32Array(calls.length);
-    this.#isRequired = new Int32Array(calls.length);
+    this.#opensAsRequired = new Int32Array(calls.length);
     for (let call = 0; call < calls.length; call++) {
       const { action, required } = calls[call]!;
       this.action[call] = this.transitions.actionNumber(action);
-      this.#isRequired[call] = required ? 1 : 0;
+      this.#opensAsRequired[call] = required ? 1 : 0;
     }
 
     this.observes = new Int32Array(calls.length);
@@ -116,6 +116,7 @@ export class SearchConfiguration {
     return this.calls[call]!.completed;
   }
 
+  /** Whether the call is open and must still take effect. */
   isRequired(call: number): boolean {
     return hasSlot(this.required, this.timeline.slot[call]!);
   }
@@ -162,7 +163,7 @@ export class SearchConfiguration {
    * whether any read was applied.
    */
   applyReads(): boolean {
-    let observed = this.#applyOpenReads();
+    let hasAppliedRead = this.#applyOpenReads();
     const { returns, slot } = this.timeline;
     while (!this.atEnd) {
       const completing = returns[this.position]!;
@@ -171,10 +172,10 @@ export class SearchConfiguration {
         break;
       }
       if (this.#advance()) {
-        observed = true;
+        hasAppliedRead = true;
       }
     }
-    return observed;
+    return hasAppliedRead;
   }
 
   /**
@@ -198,8 +199,8 @@ export class SearchConfiguration {
     removeSlot(this.optional, this.timeline.slot[call]!);
     this.#stateDemand?.count(call, -1);
     this.#trail.record(call, skipped);
-    const observed = this.#advance();
-    return this.applyReads() || observed;
+    const hasAppliedRead = this.#advance();
+    return this.applyReads() || hasAppliedRead;
   }
 
   /**
@@ -250,7 +251,7 @@ export class SearchConfiguration {
   }
 
   #applyOpenReads(): boolean {
-    let observed = false;
+    let hasAppliedRead = false;
     for (let word = 0; word < this.required.length; word++) {
       for (let bits = this.required[word]!; bits !== 0; bits = withoutLowestBit(bits)) {
         const call = this.callInSlot(lowestSlot(word, bits));
@@ -258,10 +259,10 @@ export class SearchConfiguration {
           continue;
         }
         this.#markApplied(call);
-        observed = true;
+        hasAppliedRead = true;
       }
     }
-    return observed;
+    return hasAppliedRead;
   }
 
   #isLegalRead(call: number): boolean {
@@ -280,19 +281,19 @@ export class SearchConfiguration {
     const end = opened[this.position]!;
     for (let call = first; call < end; call++) {
       const slotIndex = slot[call]!;
-      addSlot(this.#isRequired[call] === 1 ? this.required : this.optional, slotIndex);
+      addSlot(this.#opensAsRequired[call] === 1 ? this.required : this.optional, slotIndex);
       this.#callInSlot[slotIndex] = call;
     }
 
-    let observed = false;
+    let hasAppliedRead = false;
     for (let call = first; call < end; call++) {
       if (!this.isRequired(call) || !this.#isLegalRead(call)) {
         continue;
       }
       this.#markApplied(call);
-      observed = true;
+      hasAppliedRead = true;
     }
-    return observed;
+    return hasAppliedRead;
   }
 
   /**
@@ -302,7 +303,11 @@ export class SearchConfiguration {
   #advance(): boolean {
     this.#trail.recordAdvance();
     this.position++;
-    return !this.atEnd && this.#open(this.timeline.opened[this.position - 1]!);
+    if (this.atEnd) {
+      return false;
+    }
+    const firstUnopened = this.timeline.opened[this.position - 1]!;
+    return this.#open(firstUnopened);
   }
 
   #undoAdvance(): void {

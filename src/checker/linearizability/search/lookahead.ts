@@ -1,6 +1,8 @@
 import type { Call } from '../model.ts';
 import type { SearchConfiguration } from './configuration.ts';
 
+const noCall = -1;
+
 /**
  * Lets the search backtrack early for models whose state only grows until it is overwritten, such
  * as logs. It looks ahead to reads that must happen before anything can overwrite or shrink the
@@ -11,17 +13,17 @@ export class Lookahead {
   readonly #config: SearchConfiguration;
   readonly #canReach: ((state: unknown, action: unknown) => boolean) | undefined;
   /**
-   * Lookup tables indexed by call number. `#nextOverwriting[i]` is the first call at or after `i`
+   * Lookup tables indexed by call number. `#nextShrinking[i]` is the first call at or after `i`
    * that may overwrite or shrink the state. `#nextObserving[i]` is the first required read at or
-   * after `i`.
+   * after `i`. If there is none, the entry is one past the last call.
    */
-  readonly #nextOverwriting: Int32Array;
+  readonly #nextShrinking: Int32Array;
   readonly #nextObserving: Int32Array;
   /**
    * The open call that may remove data from the object, if there is exactly one such call;
-   * otherwise -1.
+   * otherwise `noCall`.
    */
-  #soleShrinkingCall = -1;
+  #soleShrinkingCall = noCall;
   /** The required reads that must happen before the state can shrink. */
   readonly #upcomingReads: Call[] = [];
 
@@ -30,11 +32,11 @@ export class Lookahead {
     this.#canReach = canReach;
 
     const count = canReach === undefined ? 0 : config.calls.length;
-    this.#nextOverwriting = new Int32Array(count + 1).fill(count);
+    this.#nextShrinking = new Int32Array(count + 1).fill(count);
     this.#nextObserving = new Int32Array(count + 1).fill(count);
     for (let call = count - 1; call >= 0; call--) {
       const observes = config.observes[call] === 1 && config.calls[call]?.required === true;
-      this.#nextOverwriting[call] = mayShrink(config, call) ? call : this.#nextOverwriting[call + 1]!;
+      this.#nextShrinking[call] = mayShrink(config, call) ? call : this.#nextShrinking[call + 1]!;
       this.#nextObserving[call] = observes ? call : this.#nextObserving[call + 1]!;
     }
   }
@@ -53,7 +55,7 @@ export class Lookahead {
    */
   update(open: Int32Array, count: number): void {
     const config = this.#config;
-    this.#soleShrinkingCall = -1;
+    this.#soleShrinkingCall = noCall;
     this.#upcomingReads.length = 0;
 
     for (let index = 0; index < count; index++) {
@@ -61,10 +63,10 @@ export class Lookahead {
       if (!mayShrink(config, call)) {
         continue;
       }
-      if (this.#soleShrinkingCall !== -1) {
+      if (this.#soleShrinkingCall !== noCall) {
         // Whichever call is applied next, another may still shrink the state, so no read rules it
         // out.
-        this.#soleShrinkingCall = -1;
+        this.#soleShrinkingCall = noCall;
         return;
       }
       this.#soleShrinkingCall = call;
@@ -78,7 +80,7 @@ export class Lookahead {
    */
   isDeadEnd(call: number, next: number): boolean {
     // The reads say nothing about this state if an open call may still shrink it.
-    if (this.#soleShrinkingCall !== -1 && this.#soleShrinkingCall !== call) {
+    if (this.#soleShrinkingCall !== noCall && this.#soleShrinkingCall !== call) {
       return false;
     }
     const state = this.#config.transitions.state(next);
@@ -92,7 +94,7 @@ export class Lookahead {
   #findUpcomingReads(open: Int32Array, count: number): void {
     const config = this.#config;
     const opened = config.timeline.opened[config.position]!;
-    const overwriting = this.#nextOverwriting[opened]!;
+    const overwriting = this.#nextShrinking[opened]!;
     const overwrittenFrom = config.calls[overwriting]?.invoked ?? Number.POSITIVE_INFINITY;
 
     for (let index = 0; index < count; index++) {

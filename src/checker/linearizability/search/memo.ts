@@ -7,9 +7,12 @@ const chunkEntries = 1 << 8;
 // optional calls.
 const positionWord = 0;
 const stateWord = 1;
-/** The next entry in the same bucket, plus 1, or 0 at the end of the list. */
+/** The link to the next entry in the same bucket. */
 const nextWord = 2;
 const headWords = 3;
+
+/** A link to an entry is its number plus 1, so that a new, zeroed table is empty. */
+const noLink = 0;
 
 /**
  * Records the configurations that a search has visited, so that it does not explore them again. A
@@ -25,8 +28,7 @@ export class Memo {
   readonly #chunks: Int32Array[] = [];
   /**
    * A hash table of configurations. Configurations that differ only in their optional calls share a
-   * bucket and form a linked list. A bucket holds the number of the list's first configuration plus
-   * 1, or 0 if it is empty.
+   * bucket and form a linked list. A bucket holds the link to the list's first entry.
    */
   #table = new Int32Array(1 << 8);
   #entryCount = 0;
@@ -58,8 +60,8 @@ export class Memo {
     // calls.
     for (;;) {
       const head = this.#table[bucket]!;
-      if (head === 0) {
-        this.#table[bucket] = this.#append(position, state, required, optional, 0) + 1;
+      if (head === noLink) {
+        this.#table[bucket] = this.#append(position, state, required, optional, noLink) + 1;
         this.#usedBuckets++;
         if (this.#usedBuckets * 2 > this.#table.length) {
           this.#grow();
@@ -103,21 +105,28 @@ export class Memo {
   /** Whether some entry in a bucket's list has all of these optional calls. */
   #chainCovers(head: number, optional: Int32Array): boolean {
     let next = head;
-    while (next !== 0) {
+    while (next !== noLink) {
       const chunk = this.#chunkOf(next - 1);
       const start = this.#startOf(next - 1);
       const setOffset = start + headWords + this.#setWords;
 
-      let word = 0;
-      while (word < this.#setWords && (optional[word]! & ~chunk[setOffset + word]!) === 0) {
-        word++;
-      }
-      if (word === this.#setWords) {
+      if (this.#isSubset(optional, chunk, setOffset)) {
         return true;
       }
       next = chunk[start + nextWord]!;
     }
     return false;
+  }
+
+  /** Whether every call in `set` is also in the set that is stored in `chunk` from `offset` on. */
+  #isSubset(set: Int32Array, chunk: Int32Array, offset: number): boolean {
+    for (let word = 0; word < this.#setWords; word++) {
+      const extraCalls = set[word]! & ~chunk[offset + word]!;
+      if (extraCalls !== 0) {
+        return false;
+      }
+    }
+    return true;
   }
 
   #append(position: number, state: number, required: Int32Array, optional: Int32Array, next: number): number {
@@ -141,7 +150,7 @@ export class Memo {
     const mask = oldTable.length * 2 - 1;
     this.#table = new Int32Array(oldTable.length * 2);
     for (const head of oldTable) {
-      if (head === 0) {
+      if (head === noLink) {
         continue;
       }
 
@@ -149,7 +158,7 @@ export class Memo {
       const start = this.#startOf(head - 1);
       const required = chunk.subarray(start + headWords, start + headWords + this.#setWords);
       let bucket = hashOf(chunk[start + positionWord]!, chunk[start + stateWord]!, required) & mask;
-      while (this.#table[bucket] !== 0) {
+      while (this.#table[bucket] !== noLink) {
         bucket = (bucket + 1) & mask;
       }
       this.#table[bucket] = head;

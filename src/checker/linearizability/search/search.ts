@@ -96,6 +96,28 @@ function completedBefore(problem: Problem, reduced: Problem, explained: number):
   return problem.calls.filter((call) => call.completed < time).length;
 }
 
+/**
+ * A frame of the backtracking stack: an earlier point in the linearizability search to which it can
+ * return.
+ */
+interface Frame {
+  readonly trailLength: number;
+  readonly state: number;
+  /**
+   * `nothingUnseen`, unless the last call was a write that nothing has read yet. It is then the
+   * time of the first completion after that write.
+   */
+  readonly unseenSince: number;
+  /** The index in the candidate stack at which this configuration's candidates begin. */
+  readonly candidatesFrom: number;
+}
+
+/** A time before which no call was invoked, so that it rules out no candidate. */
+const nothingUnseen = 0;
+
+/** The estimated size of one frame of the search's backtracking stack, in bytes. */
+const frameBytes = 56;
+
 class Search {
   readonly #budget: Budget;
   readonly #config: SearchConfiguration;
@@ -114,12 +136,12 @@ class Search {
 
   run(): LinearizationResult {
     return withinBudget(
-      () => this.#run(),
+      () => this.#explore(),
       (reason) => ({ kind: 'gave-up', reason, explained: this.#explained }),
     );
   }
 
-  #run(): LinearizationResult {
+  #explore(): LinearizationResult {
     const config = this.#config;
     const frames = this.#frames;
     const { stack } = this.#candidates;
@@ -130,7 +152,7 @@ class Search {
       return { kind: 'linearizable', order: config.order() };
     }
 
-    this.#enter(0);
+    this.#enter(nothingUnseen);
     for (;;) {
       const frame = frames.at(-1);
       if (frame === undefined) {
@@ -145,6 +167,7 @@ class Search {
         continue;
       }
 
+      // A candidate takes two entries of the stack.
       const call = stack.pop();
       const nextState = stack.pop();
       this.#tryCall(call, nextState, frame.unseenSince);
@@ -164,7 +187,7 @@ class Search {
     if (call === skipCall) {
       const observed = config.skip();
       if (!config.atEnd) {
-        this.#enter(observed ? 0 : unseenSince);
+        this.#enter(observed ? nothingUnseen : unseenSince);
       }
       return;
     }
@@ -177,19 +200,20 @@ class Search {
     }
 
     const unseen = config.overwrites[call] === 1 && !observed;
-    this.#enter(unseen ? config.completed(completing) : 0);
+    this.#enter(unseen ? config.completed(completing) : nothingUnseen);
   }
 
   /**
    * Continues the search from the current configuration, unless it has already been visited.
    *
-   * `overwrittenBefore` is nonzero only if the last call was an overwrite whose value nothing has
-   * observed yet. It is then the time of the first completion after that overwrite. Another
-   * overwrite invoked before that time could have gone first, so it need not be tried next.
+   * `overwrittenBefore` is `nothingUnseen` unless the last call was an overwrite whose value
+   * nothing has observed yet. It is then the time of the first completion after that overwrite.
+   * Another overwrite invoked before that time could have gone first, so it need not be tried next.
    */
   #enter(overwrittenBefore: number): void {
     const config = this.#config;
-    const unseenSince = overwrittenBefore === 0 || config.awaitsOverwrite ? 0 : overwrittenBefore;
+    const unseenSince =
+      overwrittenBefore === nothingUnseen || config.awaitsOverwrite ? nothingUnseen : overwrittenBefore;
     this.#explained = Math.max(this.#explained, config.position);
     if (!this.#memo.add(config.position, config.state, config.required, config.optional)) {
       return;
@@ -205,7 +229,8 @@ class Search {
    * `Transitions` before each new model step.
    */
   #checkBudget(): void {
-    if (--this.#stepsUntilCheck > 0) {
+    this.#stepsUntilCheck--;
+    if (this.#stepsUntilCheck > 0) {
       return;
     }
     this.#stepsUntilCheck = budgetCheckInterval;
@@ -218,22 +243,3 @@ class Search {
     }
   }
 }
-
-/**
- * A frame of the backtracking stack: an earlier point in the linearizability search to which it can
- * return.
- */
-interface Frame {
-  readonly trailLength: number;
-  readonly state: number;
-  /**
-   * Nonzero only if the last call was a write that nothing has read yet. It is then the time of the
-   * first completion after that write.
-   */
-  readonly unseenSince: number;
-  /** The index in the candidate stack at which this configuration's candidates begin. */
-  readonly candidatesFrom: number;
-}
-
-/** The estimated size of one frame of the search's backtracking stack, in bytes. */
-const frameBytes = 56;

@@ -62,7 +62,7 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
       }
 
       const end = findSegmentEnd(calls, from);
-      if (end < 0) {
+      if (end === null) {
         return null;
       }
 
@@ -78,7 +78,7 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
       }
       from = end;
     }
-    return { kind: 'linearizable', order: pathToOrder(prefixes[0]?.path ?? null, calls.length) };
+    return { kind: 'linearizable', order: pathToOrder(prefixes[0]!.path, calls.length) };
   };
   return withinBudget(run, (reason) => ({ kind: 'gave-up', reason, explained: from }));
 }
@@ -94,20 +94,20 @@ interface Context extends Pick<Problem, 'calls' | 'model'> {
 
 /**
  * Returns the end of a segment: the first call after `from` that was invoked while no other call
- * was open. Returns -1 if the segment is too long or contains an optional call.
+ * was open. Returns null if the segment is too long or contains an optional call.
  */
-function findSegmentEnd(calls: readonly Call[], from: number): number {
-  let latest = Number.NEGATIVE_INFINITY;
+function findSegmentEnd(calls: readonly Call[], from: number): number | null {
+  let latestCompletion = Number.NEGATIVE_INFINITY;
   for (let id = from; id < calls.length; id++) {
     const { invoked, completed, required } = calls[id]!;
-    if (invoked > latest && id > from) {
+    if (invoked > latestCompletion && id > from) {
       return id;
     }
     if (!required || id === from + maxSegmentCalls) {
-      return -1;
+      return null;
     }
-    if (completed > latest) {
-      latest = completed;
+    if (completed > latestCompletion) {
+      latestCompletion = completed;
     }
   }
   return calls.length;
@@ -120,14 +120,16 @@ function findSegmentEnd(calls: readonly Call[], from: number): number {
 function extendAll(context: Context, prefixes: readonly Prefix[], from: number, end: number): Prefix[] {
   const next: Prefix[] = [];
   const fullMask = (1 << (end - from)) - 1;
+  const hasSeveralCalls = end - from > 1;
   for (let index = 0; index < prefixes.length; index++) {
     const prefix = prefixes[index]!;
     for (let id = from; id < end; id++) {
       const applied = prefix.applied | (1 << (id - from));
       const isAlreadyApplied = applied === prefix.applied;
-      if (isAlreadyApplied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end))) {
+      if (isAlreadyApplied || (hasSeveralCalls && !mayComeNext(context.calls, id, prefix.applied, from, end))) {
         continue;
       }
+      // An order that has finished this segment begins the next with no call applied.
       extendWith(context, prefix, id, applied === fullMask ? 0 : applied, next);
     }
   }
@@ -177,7 +179,8 @@ function pathToOrder(last: Path | null, count: number): Int32Array {
   const order = new Int32Array(count);
   let index = count;
   for (let path = last; path !== null; path = path.previous) {
-    order[--index] = path.call;
+    index--;
+    order[index] = path.call;
   }
   return order;
 }

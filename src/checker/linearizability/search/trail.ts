@@ -23,7 +23,7 @@ export const advanced = -1;
 export class Trail {
   /**
    * The undo log's entries. Each packs a call's index and what the search did with that call into
-   * one integer.
+   * one integer, with the kind in the lowest two bits.
    */
   readonly #entries = new IntList(256);
 
@@ -96,5 +96,5 @@ export function entryKindOf(entry: number): number {
 }
 
 function isApplyEntry(entry: number): boolean {
-  return entry !== advanced && entryKindOf(entry) <= usedOptional;
+  return entry !== advanced && (entryKindOf(entry) === usedRequired || entryKindOf(entry) === usedOptional);
 }

@@ -182,14 +182,16 @@ function buildIntervals(
   // An optional insertion whose element was never removed is treated as if it had not happened.
   const effective: number[] = [];
   for (let i = 0; i < inserted.length; i++) {
-    const insert = calls[inserted[i]!]!;
-    if (insert.required || removed[i]! >= 0) {
+    const insertCall = inserted[i]!;
+    const wasRemoved = removed[i]! >= 0;
+    if (calls[insertCall]!.required || wasRemoved) {
       effective.push(i);
     }
   }
 
   const insertion = new Int32Array(effective.length);
   const removal = new Int32Array(effective.length);
+  // A call invoked at the last event takes effect one moment later, and this is later still.
   const infinity = lastEventOf(calls) + 2;
   const minInsert = new Int32Array(effective.length);
   const maxInsert = new Int32Array(effective.length);
@@ -199,10 +201,14 @@ function buildIntervals(
 
   for (let element = 0; element < effective.length; element++) {
     const i = effective[element]!;
-    insertion[element] = inserted[i]!;
-    removal[element] = removed[i]!;
-    const insert = calls[inserted[i]!]!;
-    const remove = calls[removed[i]!];
+    const insertCall = inserted[i]!;
+    const removeCall = removed[i]!;
+    insertion[element] = insertCall;
+    removal[element] = removeCall;
+
+    // An element enters before its removal completes, and leaves after its insertion begins.
+    const insert = calls[insertCall]!;
+    const remove = removeCall < 0 ? undefined : calls[removeCall];
     minInsert[element] = insert.invoked + 1;
     maxInsert[element] = Math.min(insert.completed, remove?.completed ?? infinity);
     minRemove[element] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
@@ -267,6 +273,9 @@ function callsOnValues({ calls }: ContainerProblem, values: ReadonlySet<string>)
   });
 }
 
+/** The limit on the size of a cover. Each of its spans costs a pass over all spans. */
+const maxSpans = 200;
+
 /**
  * Returns the indices of a small set of spans that together cover every moment from `first` to
  * `last`. Greedily picks the span that reaches furthest at each step. Returns null if some moment
@@ -290,6 +299,7 @@ export function findCover(
         best = span;
       }
     }
+
     if (best < 0 || cover.length > maxSpans) {
       return null;
     }
@@ -298,6 +308,3 @@ export function findCover(
   }
   return cover;
 }
-
-/** The limit on the size of a cover. Each of its spans costs a pass over all spans. */
-const maxSpans = 200;

@@ -48,14 +48,16 @@ export function matchByTime({ calls, inserts, removals: removalsByValue }: Conta
     let next = 0;
 
     for (const removal of removals.toSorted((a, b) => endOf(a) - endOf(b))) {
-      for (; next < insertions.length && startOf(insertions[next]!) < endOf(removal); next++) {
+      while (next < insertions.length && startOf(insertions[next]!) < endOf(removal)) {
         insertByCompletion(calls, ready, matchedCount, insertions[next]!);
+        next++;
       }
-      const insertion = ready[matchedCount++];
+      const insertion = ready[matchedCount];
       if (insertion === undefined) {
         return { kind: 'too-many-removals', value };
       }
       removedBy[insertion] = removal;
+      matchedCount++;
     }
   }
   return { kind: 'paired', removedBy };
@@ -123,10 +125,12 @@ class UnmatchedCalls {
    */
   open(now: number, completedBefore: number | null = null): number[] {
     this.#openUpTo(now);
+    this.#skipMatched();
+
     const result: number[] = [];
     for (let index = this.#head; index < this.#open.length && result.length < maxOpenCalls; index++) {
       const call = this.#open[index]!;
-      if (completedBefore !== null && this.#completed(call) >= completedBefore) {
+      if (completedBefore !== null && this.#calls[call]!.completed >= completedBefore) {
         break;
       }
       if (this.#isMatched[call] === 0) {
@@ -137,20 +141,22 @@ class UnmatchedCalls {
   }
 
   #openUpTo(now: number): void {
-    for (; this.#invoked(this.#ids[this.#next] ?? -1) < now; this.#next++) {
-      insertByCompletion(this.#calls, this.#open, this.#head, this.#ids[this.#next]!);
-    }
-    while (this.#isMatched[this.#open[this.#head] ?? -1] === 1) {
-      this.#head++;
+    for (; this.#next < this.#ids.length; this.#next++) {
+      const call = this.#ids[this.#next]!;
+      if (this.#calls[call]!.invoked >= now) {
+        return;
+      }
+      insertByCompletion(this.#calls, this.#open, this.#head, call);
     }
   }
 
-  #invoked(call: number): number {
-    return this.#calls[call]?.invoked ?? Number.POSITIVE_INFINITY;
-  }
-
-  #completed(call: number): number {
-    return this.#calls[call]?.completed ?? Number.POSITIVE_INFINITY;
+  #skipMatched(): void {
+    for (; this.#head < this.#open.length; this.#head++) {
+      const call = this.#open[this.#head]!;
+      if (this.#isMatched[call] === 0) {
+        return;
+      }
+    }
   }
 }
 
@@ -200,8 +206,8 @@ class QueueMatcher {
     const { calls, removals, emptyRemovals } = this.#input;
     const isEmpty = new Set(emptyRemovals);
     const events = [...removals.values(), emptyRemovals].flat().flatMap((call) => [
-      { call, time: calls[call]?.invoked ?? 0, isEnd: false },
-      { call, time: calls[call]?.completed ?? 0, isEnd: true },
+      { call, time: calls[call]!.invoked, isEnd: false },
+      { call, time: calls[call]!.completed, isEnd: true },
     ]);
     events.sort((a, b) => a.time - b.time);
 
@@ -212,9 +218,10 @@ class QueueMatcher {
         unsatisfied.add(call);
       }
       const isLastChance = isEnd && unsatisfied.has(call);
+      const justAfter = time + 1;
       if (
         unsatisfied.size > 0 &&
-        this.#drainFront({ insertedBefore: time + 1, now: time + 1, usePending: isLastChance })
+        this.#drainFront({ insertedBefore: justAfter, now: justAfter, usePending: isLastChance })
       ) {
         unsatisfied.clear();
       }
@@ -262,10 +269,10 @@ class QueueMatcher {
     }
 
     const chosen: { readonly insertion: number; readonly removal: number }[] = [];
-    const used = new Set([drain.except ?? -1]);
+    const used = new Set(drain.except === undefined ? [] : [drain.except]);
     for (const insertion of before) {
       const removal = this.#findRemoval(insertion, drain, used);
-      if (removal < 0) {
+      if (removal === undefined) {
         return false;
       }
       chosen.push({ insertion, removal });
@@ -280,12 +287,12 @@ class QueueMatcher {
 
   /**
    * Returns the call number of an open removal that is not in `except` and may have removed this
-   * insertion's value, or -1 if there is none.
+   * insertion's value, if any.
    */
-  #findRemoval(insertion: number, { now, usePending }: Drain, except: ReadonlySet<number>): number {
+  #findRemoval(insertion: number, { now, usePending }: Drain, except: ReadonlySet<number>): number | undefined {
     const open = this.#removalsByValue.get(this.#valueOf(insertion))?.open(now) ?? [];
     const candidates = usePending ? [...open, ...this.#pendingRemovals.open(now)] : open;
-    return candidates.find((call) => !except.has(call)) ?? -1;
+    return candidates.find((call) => !except.has(call));
   }
 
   #pair(insertion: number, removal: number): void {

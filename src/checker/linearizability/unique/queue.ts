@@ -121,6 +121,7 @@ function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, valu
   let nextRemove = 0;
 
   for (let index = 0; index < sequence.length; index++) {
+    // Skip the values that are in the sequence already.
     while (done[byInsertTime[nextInsert]!] === 1) {
       nextInsert++;
     }
@@ -172,11 +173,13 @@ function interleave(
   let emptyCount = 0;
   while (enqueued < sequence.length || dequeued < removals.length || emptyCount < emptyRemovals.length) {
     const emptyDeadline = emptyDeadlines[emptyCount]!;
+    // The next call must be able to happen by this moment, or some other call would be late.
     const due = Math.min(insertDeadlines[enqueued]!, removeDeadlines[dequeued]!, emptyDeadline);
     const empty = emptyRemovals[emptyCount];
     const front = removals[dequeued];
 
     if (enqueued === dequeued && empty !== undefined && calls[empty]!.invoked < due) {
+      // The queue is empty now, so a removal can find it so.
       order.push(empty);
       emptyCount++;
     } else if (dequeued < enqueued && front !== undefined && minRemove[front]! <= due) {
@@ -185,7 +188,7 @@ function interleave(
     } else if (due === emptyDeadline || enqueued === sequence.length) {
       // No removal is possible, and another insertion would not help.
       const blocked = emptyRemovals.find((call) => calls[call]?.completed === due);
-      return proveNonEmpty(problem, intervals, blocked);
+      return blocked === undefined ? null : proveNonEmpty(problem, intervals, blocked);
     } else {
       const value = sequence[enqueued]!;
       order.push(insertion[value]!);
@@ -202,12 +205,9 @@ function interleave(
 function proveNonEmpty(
   problem: ContainerProblem,
   intervals: ElementIntervals,
-  empty: number | undefined,
+  empty: number,
 ): Decision<ContainerAction> | null {
-  const call = problem.calls[empty ?? -1];
-  if (empty === undefined || call === undefined) {
-    return null;
-  }
+  const call = problem.calls[empty]!;
 
   // A value is certainly in the queue after its last chance to enter, and before its first chance
   // to leave.

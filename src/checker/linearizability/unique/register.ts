@@ -51,6 +51,10 @@ export function decideRegister(
   return { kind: 'linearizable', order: blocks.order() };
 }
 
+/** Stands for a missing call or block. */
+const none = -1;
+const initialBlock = 0;
+
 /**
  * A register's calls, grouped into blocks. A block consists of a write and the reads that returned
  * its value. Block 0 is for the initial value, which is treated as written before all calls.
@@ -59,23 +63,23 @@ class Blocks {
   readonly #calls: Problem<string, RegisterAction>['calls'];
   readonly #count: number;
   /**
-   * For each call, the index of its block (a write and the reads of its value), or -1 if the call
-   * is omitted.
+   * For each call, the index of its block (a write and the reads of its value), or `none` if the
+   * call is omitted.
    */
   readonly #blockOf: Int32Array;
   /**
    * For each block, the call numbers of its write, its first call to complete, and its last call to
-   * be invoked. An entry is -1 if there is no such call.
+   * be invoked. An entry is `none` if there is no such call.
    */
   readonly #write: Int32Array;
-  readonly #firstToEnd: Int32Array;
-  readonly #lastToBegin: Int32Array;
+  readonly #firstEndingCall: Int32Array;
+  readonly #lastBeginningCall: Int32Array;
   /**
    * For each block (a write and the reads of its value), the earliest completion time and the
    * latest invocation time.
    */
-  readonly #firstEnd: Float64Array;
-  readonly #lastBegin: Float64Array;
+  readonly #firstEndTime: Float64Array;
+  readonly #lastBeginTime: Float64Array;
   /** The blocks in the order in which they take effect, once `orderZones` has succeeded. */
   #sorted: Int32Array = new Int32Array();
 
@@ -85,12 +89,12 @@ class Blocks {
     this.#blockOf = block;
     this.#write = write;
 
-    this.#firstToEnd = new Int32Array(write.length).fill(-1);
-    this.#lastToBegin = new Int32Array(write.length).fill(-1);
-    this.#firstEnd = new Float64Array(write.length).fill(Number.POSITIVE_INFINITY);
+    this.#firstEndingCall = new Int32Array(write.length).fill(none);
+    this.#lastBeginningCall = new Int32Array(write.length).fill(none);
+    this.#firstEndTime = new Float64Array(write.length).fill(Number.POSITIVE_INFINITY);
     // The initial value counts as written from time -2 to -1, before the history.
-    this.#lastBegin = new Float64Array(write.length).fill(-2);
-    this.#firstEnd[0] = -1;
+    this.#lastBeginTime = new Float64Array(write.length).fill(-2);
+    this.#firstEndTime[initialBlock] = -1;
 
     for (let call = 0; call < calls.length; call++) {
       this.#extend(block[call]!, call);
@@ -103,7 +107,7 @@ class Blocks {
    */
   static of({ calls, initial }: Problem<string, RegisterAction>): Blocks | null {
     // Number the values that were read.
-    const byValue = new Map<string, number>([[initial, 0]]);
+    const byValue = new Map<string, number>([[initial, initialBlock]]);
     let initialRead = false;
     for (const { action } of calls) {
       if (action.f === 'cas' || action.f === 'differs') {
@@ -119,8 +123,9 @@ class Blocks {
       }
     }
 
+    // Assign each call to its block, and note the write of each block.
     const block = new Int32Array(calls.length);
-    const writes: number[] = new Array(byValue.size).fill(-1);
+    const writes: number[] = new Array(byValue.size).fill(none);
     for (const [call, { action, required }] of calls.entries()) {
       if (action.f === 'cas' || action.f === 'differs') {
         return null;
@@ -128,10 +133,14 @@ class Blocks {
       const id = byValue.get(action.value);
       if (action.f === 'read') {
         block[call] = id!;
-      } else if (id === undefined || (id === 0 && !initialRead)) {
+      } else if (id === undefined || (id === initialBlock && !initialRead)) {
         // Nobody read this write, so it is a block by itself.
-        block[call] = required ? writes.push(call) - 1 : -1;
-      } else if (id === 0 || writes[id] !== -1) {
+        block[call] = required ? writes.length : none;
+        if (required) {
+          writes.push(call);
+        }
+      } else if (id === initialBlock || writes[id] !== none) {
+        // A value that was read has two sources.
         return null;
       } else {
         block[call] = id;
@@ -150,13 +159,13 @@ class Blocks {
     let earliest = Number.POSITIVE_INFINITY;
     for (let block = 1; block < this.#count; block++) {
       const write = this.#write[block]!;
-      const first = this.#firstToEnd[block]!;
-      const end = this.#firstEnd[block]!;
-      const isWrittenInTime = write >= 0 && this.#calls[write]!.invoked < end;
+      const first = this.#firstEndingCall[block]!;
+      const end = this.#firstEndTime[block]!;
+      const isWrittenInTime = write !== none && this.#calls[write]!.invoked < end;
       if (isWrittenInTime || end > earliest) {
         continue;
       }
-      result = write < 0 ? [first] : [first, write];
+      result = write === none ? [first] : [first, write];
       earliest = end;
     }
     return result;
@@ -172,7 +181,7 @@ class Blocks {
     for (let index = 1; index < zones.length; index++) {
       const previous = zones[index - 1]!;
       const next = zones[index]!;
-      if (this.#lastBegin[previous]! > this.#firstEnd[next]!) {
+      if (this.#lastBeginTime[previous]! > this.#firstEndTime[next]!) {
         return this.#boundaryCalls(previous, next);
       }
     }
@@ -181,12 +190,12 @@ class Blocks {
     // in no forward zone. Times are doubled, so that an odd one can mean "just after".
     const times = new Float64Array(this.#count);
     for (let block = 0; block < this.#count; block++) {
-      const begin = this.#lastBegin[block]!;
-      const end = this.#firstEnd[block]!;
+      const begin = this.#lastBeginTime[block]!;
+      const end = this.#firstEndTime[block]!;
       let time = 2 * end;
       if (!this.#isForward(block)) {
         const enclosing = this.#lastZoneBefore(zones, begin);
-        const zoneEnd = enclosing < 0 ? -1 : this.#lastBegin[enclosing]!;
+        const zoneEnd = enclosing === none ? -1 : this.#lastBeginTime[enclosing]!;
         if (zoneEnd > end) {
           return this.#boundaryCalls(enclosing, block);
         }
@@ -194,6 +203,7 @@ class Blocks {
         // hold another block's value at `begin`, place this block as soon as that is no longer so.
         time = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
       }
+      // The initial block's time is negative, and becomes 0 for sorting.
       times[block] = Math.max(time, 0);
     }
     this.#sorted = sortByTime(times);
@@ -208,7 +218,7 @@ class Blocks {
         forward.push(block);
       }
     }
-    const starts = Float64Array.from(forward, (block) => Math.max(this.#firstEnd[block]!, 0));
+    const starts = Float64Array.from(forward, (block) => Math.max(this.#firstEndTime[block]!, 0));
     return sortByTime(starts).map((index) => forward[index]!);
   }
 
@@ -220,13 +230,13 @@ class Blocks {
     // List all writes before all reads. Grouping by block keeps that order.
     const calls = new IntList(this.#blockOf.length);
     for (const write of this.#write) {
-      if (write >= 0) {
+      if (write !== none) {
         calls.push(write);
       }
     }
 
     this.#blockOf.forEach((block, call) => {
-      if (block >= 0 && this.#write[block] !== call) {
+      if (block !== none && this.#write[block] !== call) {
         calls.push(call);
       }
     });
@@ -245,28 +255,28 @@ class Blocks {
 
   /** Adjusts a block's zone for one of its calls. */
   #extend(block: number, call: number): void {
-    if (block < 0) {
+    if (block === none) {
       return;
     }
     const { invoked, completed } = this.#calls[call]!;
-    if (completed < this.#firstEnd[block]!) {
-      this.#firstEnd[block] = completed;
-      this.#firstToEnd[block] = call;
+    if (completed < this.#firstEndTime[block]!) {
+      this.#firstEndTime[block] = completed;
+      this.#firstEndingCall[block] = call;
     }
-    if (invoked > this.#lastBegin[block]!) {
-      this.#lastBegin[block] = invoked;
-      this.#lastToBegin[block] = call;
+    if (invoked > this.#lastBeginTime[block]!) {
+      this.#lastBeginTime[block] = invoked;
+      this.#lastBeginningCall[block] = call;
     }
   }
 
   #isForward(block: number): boolean {
-    return this.#firstEnd[block]! < this.#lastBegin[block]!;
+    return this.#firstEndTime[block]! < this.#lastBeginTime[block]!;
   }
 
-  /** Returns the block of the last forward zone that starts before `time`, or -1. */
+  /** Returns the block of the last forward zone that starts before `time`, or `none`. */
   #lastZoneBefore(zones: Int32Array, time: number): number {
-    const next = binarySearch(0, zones.length, (i) => this.#firstEnd[zones[i]!]! >= time);
-    return next === 0 ? -1 : zones[next - 1]!;
+    const next = binarySearch(0, zones.length, (i) => this.#firstEndTime[zones[i]!]! >= time);
+    return next === 0 ? none : zones[next - 1]!;
   }
 
   /**
@@ -274,7 +284,11 @@ class Blocks {
    * first call to complete, and its last call to be invoked.
    */
   #boundaryCalls(...blocks: readonly number[]): number[] {
-    const calls = blocks.flatMap((block) => [this.#write[block]!, this.#firstToEnd[block]!, this.#lastToBegin[block]!]);
-    return calls.filter((call) => call >= 0);
+    const calls = blocks.flatMap((block) => [
+      this.#write[block]!,
+      this.#firstEndingCall[block]!,
+      this.#lastBeginningCall[block]!,
+    ]);
+    return calls.filter((call) => call !== none);
   }
 }
