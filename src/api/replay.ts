@@ -58,7 +58,7 @@ interface ReplayMethod {
   readonly request: Pick<ReportedRunRequest, 'command' | 'scriptedFaults' | 'compare'>;
   readonly warnings: readonly string[];
   /** Compares all replays with the original, once they have ended. */
-  readonly compare: (replays: readonly ReportedRun[]) => Comparison;
+  readonly summarize: (replays: readonly ReportedRun[]) => Comparison;
 }
 
 /** Replays the run in a folder or a report. Each replay is stored as a new run. */
@@ -91,7 +91,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   return {
     status: mergeStatuses(runs.map(({ status }) => status)),
     original: source,
-    ...method.compare(replays),
+    ...method.summarize(replays),
     runs,
   };
 }
@@ -128,68 +128,83 @@ function caveatsOf(test: TestRecord): readonly string[] {
   return caveats;
 }
 
-function replayInDocker(
-  source: string,
-  { faults: scriptedFaults, results }: DockerOriginal,
-  spec: RunSpec,
-): ReplayMethod {
-  const compare = (replays: readonly ReportedRun[]): Comparison => {
-    const reproduction = summarizeReplays(
-      results,
-      replays.flatMap(({ run }) => run?.results ?? []),
-    );
-    const { times, reproduced, rate, interval } = reproduction;
-    if (rate === null || interval === null) {
-      return { summary: 'reproduced: no replay completed', ...reproduction };
-    }
-    const [percent, low, high] = [rate, ...interval].map((part) => `${Math.round(100 * part)} %`);
-    return {
-      summary: `reproduced: ${reproduced} of ${times} (${percent}; 95 % interval ${low} to ${high})`,
-      ...reproduction,
-    };
+function replayInDocker(source: string, original: DockerOriginal, spec: RunSpec): ReplayMethod {
+  return {
+    request: { scriptedFaults: original.faults, command: replayCommandOf(source, spec) },
+    warnings: [],
+    summarize: (replays) => summarizeDockerReplays(original, replays),
   };
-  return { request: { scriptedFaults, command: replayCommandOf(source, spec) }, warnings: [], compare };
+}
+
+function summarizeDockerReplays(original: DockerOriginal, replays: readonly ReportedRun[]): Comparison {
+  const completed = replays.flatMap(({ run }) => run?.results ?? []);
+  const reproduction = summarizeReplays(original.results, completed);
+  const { times, reproduced, rate, interval } = reproduction;
+  if (rate === null || interval === null) {
+    return { summary: 'reproduced: no replay completed', ...reproduction };
+  }
+
+  const percent = (fraction: number): string => `${Math.round(100 * fraction)} %`;
+  const [low, high] = interval;
+  const estimate = `${percent(rate)}; 95 % interval ${percent(low)} to ${percent(high)}`;
+  return { summary: `reproduced: ${reproduced} of ${times} (${estimate})`, ...reproduction };
 }
 
 function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod {
-  const { test, historySha256, results, history } = original;
+  const { test, history } = original;
   // The program's digest does not cover the files of a system's module.
   const codeChanged = test.options.system.module !== null || isDifferentBuild(test.versions);
 
-  // With the same code, another history is an error.
-  const differenceOf = (run: StoredRun): ChaosError | null => {
-    if (codeChanged || historySha256 === null || run.historySha256 === historySha256) {
-      return null;
-    }
-    const where = history === 'readable' ? ` from line ${firstDifferingLine(source, run)} on` : '';
-    return new ChaosError('replay-differs', `the replay's history differs from that of ${source}${where}`, {
-      remedy:
-        'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
-    });
+  const isHistoryDamaged = typeof history !== 'string';
+  return {
+    request: {
+      command: test.command,
+      // Another history is an error only if the code is the same.
+      compare: (run) => (codeChanged ? null : historyMismatch(source, original, run)),
+    },
+    warnings: isHistoryDamaged ? [`${history.message}. The replay uses only test.json`] : [],
+    summarize: (replays) => summarizeExactReplays(original, replays, codeChanged),
   };
+}
 
-  const compare = (replays: readonly ReportedRun[]): Comparison => {
-    const runs = replays.flatMap(({ run }) => run ?? []);
-    const identical = runs.filter((run) => run.historySha256 === historySha256).length;
-    const counts = { times: replays.length, identical, historySha256, codeChanged };
+/** Returns null if the replay has the original's history, or there is none to compare with. */
+function historyMismatch(
+  source: string,
+  { historySha256, history }: SimulatedOriginal,
+  run: StoredRun,
+): ChaosError | null {
+  if (historySha256 === null || run.historySha256 === historySha256) {
+    return null;
+  }
+  const where = history === 'readable' ? ` from line ${firstDifferingLine(source, run)} on` : '';
+  return new ChaosError('replay-differs', `the replay's history differs from that of ${source}${where}`, {
+    remedy:
+      'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
+  });
+}
 
-    // With changed code, the user wants to know whether the failure is fixed.
-    const diverged = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
-    if (results !== null && codeChanged && diverged !== undefined) {
-      const summary = `the code has changed since the original run: ${compareVerdicts(results, diverged.results)}`;
-      return { summary, ...counts, reproduced: isReproduced(results, diverged.results) };
-    }
-    if (historySha256 === null) {
-      return { summary: 'replayed: the original has no history to compare with', ...counts };
-    }
-    return {
-      summary: `replayed: ${identical} of ${replays.length} had the same history`,
-      ...counts,
-    };
+function summarizeExactReplays(
+  { historySha256, results }: SimulatedOriginal,
+  replays: readonly ReportedRun[],
+  codeChanged: boolean,
+): Comparison {
+  const runs = replays.flatMap(({ run }) => run ?? []);
+  const identical = runs.filter((run) => run.historySha256 === historySha256).length;
+  const counts = { times: replays.length, identical, historySha256, codeChanged };
+
+  // With changed code, the user wants to know whether the failure is fixed.
+  const diverged = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
+  if (results !== null && codeChanged && diverged !== undefined) {
+    const summary = `the code has changed since the original run: ${compareVerdicts(results, diverged.results)}`;
+    return { summary, ...counts, reproduced: isReproduced(results, diverged.results) };
+  }
+  if (historySha256 === null) {
+    return { summary: 'replayed: the original has no history to compare with', ...counts };
+  }
+  return {
+    summary: `replayed: ${identical} of ${replays.length} had the same history`,
+    ...counts,
   };
-
-  const warnings = typeof history === 'string' ? [] : [`${history.message}. The replay uses only test.json`];
-  return { request: { command: test.command, compare: differenceOf }, warnings, compare };
 }
 
 function compareVerdicts(original: OriginalResults, replayed: Results): string {

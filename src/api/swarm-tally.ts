@@ -141,7 +141,8 @@ export class SwarmTally {
     }
 
     // A workload counts as unchecked if it has no valid run, and at least two unknown ones.
-    const unchecked = unknown.find((name, index) => !this.#checkedWorkloads.has(name) && unknown.indexOf(name) < index);
+    const repeated = unknown.filter((name, index) => unknown.indexOf(name) < index);
+    const unchecked = repeated.find((name) => !this.#checkedWorkloads.has(name));
     return unchecked === undefined ? null : `no run of the workload ${unchecked} could be checked`;
   }
 
@@ -151,7 +152,7 @@ export class SwarmTally {
    */
   warnings(): readonly SwarmWarning[] {
     return [...this.#warnings.values()].filter(
-      ({ ineffectiveFault = '' }) => !this.#effectiveFaults.has(ineffectiveFault),
+      ({ ineffectiveFault }) => ineffectiveFault === undefined || !this.#effectiveFaults.has(ineffectiveFault),
     );
   }
 

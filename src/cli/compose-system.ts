@@ -18,32 +18,25 @@ export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml'
  */
 export function generateSystemSource(path: string, source: string, environment: NodeJS.ProcessEnv): string {
   const { name, services } = parseCompose(path, source, environment);
-  const isDependency = ({ name, isDataStore }: ComposeService): boolean =>
-    isDataStore || services.some((other) => other.name !== name && other.dependsOn.includes(name));
-
-  // Assume that clients talk to the services that no other service depends on, such as an API but
-  // not its database. If every service is a dependency of another, assume that clients talk to all
-  // that are not databases.
-  const candidates = [
-    services.filter((service) => !isDependency(service)),
-    services.filter(({ isDataStore }) => !isDataStore),
-  ];
-  const frontends = candidates.find((group) => group.length > 0) ?? services;
+  const frontends = guessFrontends(services);
   const dependencies = services.filter((service) => !frontends.includes(service));
   const port = frontends.find((service) => service.port !== null)?.port ?? null;
   const health = frontends.find(({ healthPath }) => healthPath !== null)?.healthPath ?? null;
   const systemName = name.replace(/[^a-z\d]+/g, '-').replace(/^-|-$/g, '') || 'services';
 
+  const nodeList = arrayLiteral(services.flatMap(({ nodes }) => nodes));
+  const portCaveat = port === null ? '. This is a guess: the Compose file names no port' : '';
+  const readyField = health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) },\n`;
   return `import { defineSystem } from 'raft-chaos';
 
 /** The services of ${basename(path)}. Start them first: docker-compose up -d */
 export default defineSystem({
   name: ${quote(systemName)},
-  image: { compose: ${quote(name)}, services: ${arrayLiteral(services.flatMap(({ nodes }) => nodes))} },
+  image: { compose: ${quote(name)}, services: ${nodeList} },
 ${dependenciesField(dependencies)}
-  // The port inside the containers${port === null ? '. This is a guess: the Compose file names no port' : ''}.
+  // The port inside the containers${portCaveat}.
   port: ${port ?? 8080},
-${health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) },\n`}
+${readyField}
   clients: {
     // Replace these with calls to your service: a request that must take effect exactly once, and a
     // read of the keys that took effect. Each key is a unique string. Throw \`new Refused(reason)\`
@@ -56,6 +49,21 @@ ${health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) 
   },
 });
 `;
+}
+
+/** Guesses which services clients talk to. */
+function guessFrontends(services: readonly ComposeService[]): readonly ComposeService[] {
+  const isDependency = ({ name, isDataStore }: ComposeService): boolean =>
+    isDataStore || services.some((other) => other.name !== name && other.dependsOn.includes(name));
+
+  // Assume that clients talk to the services that no other service depends on, such as an API but
+  // not its database. If every service is a dependency of another, assume that clients talk to all
+  // that are not databases.
+  const candidates = [
+    services.filter((service) => !isDependency(service)),
+    services.filter(({ isDataStore }) => !isDataStore),
+  ];
+  return candidates.find((group) => group.length > 0) ?? services;
 }
 
 /** The source of the `dependencies` field, or an empty string if there are none. */
@@ -143,11 +151,15 @@ const urlHostPattern = /:\/\/(?:[^@/"]*@)?([\w.-]+)/g;
 /** Captures the port and the path of a URL such as `http://localhost:3000/health`. */
 const localUrlPattern = /https?:\/\/(?:localhost|127\.0\.0\.1)(?::(\d+))?(\/[^\s"',\]|]*)?/;
 
-/** Matches the usual names of databases and queues, also as images such as `bitnami/redis:7`. */
-const dataStorePattern =
-  /(^|\/)(db|database|cache|postgres(ql)?|mysql|mariadb|mongo(db)?|redis|valkey|memcached|rabbitmq|kafka|nats)([:@]|$)/;
+const sqlDatabases = ['postgres', 'postgresql', 'mysql', 'mariadb'];
+const otherDataStores = ['mongo', 'mongodb', 'redis', 'valkey', 'memcached', 'rabbitmq', 'kafka', 'nats'];
+const sqlImagePattern = namePattern(sqlDatabases);
+const dataStorePattern = namePattern(['db', 'database', 'cache', ...sqlDatabases, ...otherDataStores]);
 
-const sqlImagePattern = /(^|\/)(postgres(ql)?|mysql|mariadb)([:@]|$)/;
+/** Matches any of the names, alone or as an image such as `bitnami/redis:7`. */
+function namePattern(names: readonly string[]): RegExp {
+  return new RegExp(`(^|/)(${names.join('|')})([:@]|$)`);
+}
 
 function parseService(name: string, fields: Fields): ComposeService {
   const { image, environment = {}, deploy, scale, depends_on, ports, expose, healthcheck } = fields;
@@ -159,13 +171,14 @@ function parseService(name: string, fields: Fields): ComposeService {
   const [healthUrl, healthPort, healthPath = '/'] = localUrlPattern.exec(healthCommand) ?? [];
   const portCandidates = [...asArray(ports).map(containerPort), healthPort, ...asArray(expose).map(containerPort)];
   const port = portCandidates.map(Number).find((candidate) => candidate > 0) ?? null;
+
+  const isDefaultSql = sqlImagePattern.test(String(image)) && !('command' in fields);
   return {
     name,
     nodes: count > 1 ? Array.from({ length: count }, (_, index) => `${name}-${index + 1}`) : [name],
     dependsOn: [...declaredDependencies, ...hosts],
     isDataStore: dataStorePattern.test(name) || dataStorePattern.test(String(image)),
-    isDurable:
-      sqlImagePattern.test(String(image)) && !('command' in fields) && !JSON.stringify(fields).includes('tmpfs'),
+    isDurable: isDefaultSql && !JSON.stringify(fields).includes('tmpfs'),
     port,
     healthPath: healthUrl === undefined ? null : healthPath,
   };

@@ -49,6 +49,7 @@ function fillOption(command: Command, option: Option, configured: unknown): void
   const name = option.attributeName();
   const envValue = readEnv(option.name());
   if (command.getOptionValueSource(name) === 'cli') {
+    // A flag replaces the configured value, except that the pairs of `--option` are merged.
     if (name === 'option' && isRecord(configured)) {
       command.setOptionValue(name, addPairs(command.getOptionValue(name), configured));
     }
@@ -73,13 +74,21 @@ function sharedConfig(config: Fields, command: string, input = ''): Fields {
     command === 'replay' ||
     /\.html?$/i.test(input) ||
     statSync(input, { throwIfNoEntry: false })?.isDirectory() === true;
-  const isModule = (value: unknown): boolean =>
-    typeof value === 'string' ? /\.[cm]?[jt]s\b/.test(value) : isRecord(value) && !isText(value['nemesis']);
+
   const applies = (name: string, value: unknown): boolean => {
     const describesTest = ['system', 'workload', 'nemesis'].includes(name);
-    return !describesTest || (isRun && [value].flat().some(isModule));
+    return !describesTest || (isRun && [value].flat().some(isUserCode));
   };
   return Object.fromEntries(Object.entries(config).filter(([name, value]) => applies(name, value)));
+}
+
+/** Whether a value is a module's path or an inline definition, rather than something built in. */
+function isUserCode(value: unknown): boolean {
+  if (typeof value === 'string') {
+    return /\.[cm]?[jt]s\b/.test(value);
+  }
+  // An object such as `{ nemesis: 'kill' }` only refers to a nemesis by its name.
+  return isRecord(value) && !isText(value['nemesis']);
 }
 
 /**
@@ -134,6 +143,7 @@ function readEnv(name: string): string | undefined {
 }
 
 function parseEnvValue({ required, parseArg }: Option, value: string): unknown {
+  // An option that requires no argument is a switch.
   if (!required) {
     return !/^(0|false|no)$/i.test(value);
   }
@@ -171,15 +181,22 @@ async function loadConfig(path = configFiles.find((name) => existsSync(name))): 
         ...Object.keys(configSections),
       ]);
     }
-    if (!isRecord(value)) {
-      throw new UsageError('bad-config', `${path}: ${name} must be an object of options`, {
-        remedy: `Write ${name}: { ${knownNames[0]}: ... }.`,
-      });
-    }
-    const unknownName = Object.keys(value).find((option) => !knownNames.includes(option));
-    if (unknownName !== undefined) {
-      throw unknownNameError('bad-config', `option of ${name} in ${path} named`, unknownName, knownNames);
-    }
+    validateSection(value, { path, name, knownNames });
   }
   return config;
+}
+
+function validateSection(
+  value: unknown,
+  { path, name, knownNames }: { path: string; name: string; knownNames: readonly string[] },
+): void {
+  if (!isRecord(value)) {
+    throw new UsageError('bad-config', `${path}: ${name} must be an object of options`, {
+      remedy: `Write ${name}: { ${knownNames[0]}: ... }.`,
+    });
+  }
+  const unknownName = Object.keys(value).find((option) => !knownNames.includes(option));
+  if (unknownName !== undefined) {
+    throw unknownNameError('bad-config', `option of ${name} in ${path} named`, unknownName, knownNames);
+  }
 }

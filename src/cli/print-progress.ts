@@ -98,9 +98,11 @@ export function describeCounts({
   simulatedSeconds,
   seconds,
 }: SwarmCounts): string {
-  const verdicts = `${valid} valid, ${invalid} invalid, ${unknown} unknown${failed === 0 ? '' : `, ${failed} failed`}`;
+  const failures = failed === 0 ? '' : `, ${failed} failed`;
+  const verdicts = `${valid} valid, ${invalid} invalid, ${unknown} unknown${failures}`;
   const speed = Math.round(simulatedSeconds / Math.max(seconds, 0.001));
-  return `${completed} of ${requested} runs: ${verdicts}; ${simulatedSeconds} s simulated in ${Math.round(seconds)} s, ${speed} times real time`;
+  const duration = `${simulatedSeconds} s simulated in ${Math.round(seconds)} s`;
+  return `${completed} of ${requested} runs: ${verdicts}; ${duration}, ${speed} times real time`;
 }
 
 function describeBatch({ test, valid, invalid, runs, inconclusive: [reason] }: BatchRecord): string {

@@ -2,12 +2,13 @@
 // run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
 
 import type { RunsResult, SeriesResult } from '../api/run.ts';
+import type { SwarmRunResult } from '../api/run-result.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { plural } from '../base/format.ts';
-import { abbreviate } from '../checker/verdict.ts';
+import { abbreviate, type Validity } from '../checker/verdict.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
@@ -19,8 +20,10 @@ import type { Terminal } from './terminal.ts';
 export function printRuns(terminal: Terminal, result: RunsResult): void {
   if ('notValid' in result) {
     printSwarm(terminal, result);
+  } else if ('runs' in result) {
+    printSeries(terminal, result);
   } else {
-    printSeries(terminal, 'runs' in result ? result : { status: result.status, runs: [result] });
+    printSeries(terminal, { status: result.status, runs: [result] });
   }
 }
 
@@ -44,10 +47,9 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   const count = (status: number): number => runs.filter((run) => run.status === status).length;
   const valid = count(exitStatus.valid);
   const invalid = count(exitStatus.invalid);
+  const undecided = runs.length - valid - invalid;
   terminal.print('');
-  terminal.print(
-    `${runs.length} runs: ${valid} valid, ${invalid} invalid, ${runs.length - valid - invalid} unknown or failed`,
-  );
+  terminal.print(`${runs.length} runs: ${valid} valid, ${invalid} invalid, ${undecided} unknown or failed`);
   printNotes(terminal, notes);
   const worst = runs.find(({ status }) => status === result.status);
   if (worst !== undefined && 'report' in worst) {
@@ -85,13 +87,12 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
 
 function swarmNotes(swarm: SwarmResult): Note[] {
   const { status, firstSeed, livenessChecked, verified, notValid } = swarm;
-  const notes: Note[] = [
-    [
-      'seeds',
-      `from ${firstSeed}; ${livenessChecked} had to make progress during a fault; ${verified} passed the determinism check`,
-    ],
-    ...swarm.servers.map((server): Note => ['server', server]),
+  const seedFacts = [
+    `from ${firstSeed}`,
+    `${livenessChecked} had to make progress during a fault`,
+    `${verified} passed the determinism check`,
   ];
+  const notes: Note[] = [['seeds', seedFacts.join('; ')], ...swarm.servers.map((server): Note => ['server', server])];
 
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   if (unknown.length > 0) {
@@ -116,19 +117,17 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
   const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
   const stored = runs.find((run) => run.status === status && 'folder' in run && run.error === undefined);
   const shown = stored ?? failures.find(({ valid }) => valid === false) ?? failures[0];
-  for (const { valid, abortCode, seed, summary } of failures.filter(({ seed }) => seed !== shown?.seed)) {
-    terminal.printRow(abortCode === undefined ? valid : 'unknown', `seed ${seed}`, summary);
+  for (const run of failures.filter(({ seed }) => seed !== shown?.seed)) {
+    terminal.printRow(shownVerdict(run), `seed ${run.seed}`, run.summary);
   }
   if (shown === undefined) {
     return;
   }
 
   terminal.print('');
-  if (!('status' in shown)) {
-    terminal.printVerdict(
-      shown.abortCode === undefined ? shown.valid : 'unknown',
-      `seed ${shown.seed}: ${shown.summary}`,
-    );
+  const isStored = 'status' in shown;
+  if (!isStored) {
+    terminal.printVerdict(shownVerdict(shown), `seed ${shown.seed}: ${shown.summary}`);
     printVerbatim(terminal, 'reproduce', shown.command);
   } else {
     // Seeds wrap around at 2^32.
@@ -136,6 +135,11 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
     const shrinkNotes = shrunk === null ? [] : describeShrinking(shrunk, '--shrink');
     printRun(terminal, shrunk?.run ?? shown, [['failed', `run ${runNumber}, with seed ${shown.seed}`], ...shrinkNotes]);
   }
+}
+
+/** An aborted run is shown as unknown, not as a failure of the harness. */
+function shownVerdict({ valid, abortCode }: SwarmRunResult): Validity | null {
+  return abortCode === undefined ? valid : 'unknown';
 }
 
 /**

@@ -5,6 +5,7 @@ import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import {
+  type Anomaly,
   abbreviate,
   checkOutcome,
   type FaultRecord,
@@ -82,7 +83,8 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
 
   const periods = abbreviate(outages, maxListed, (outage) => {
     const during = outage.faults.flatMap((index) => faults[index]?.nemesis ?? []);
-    return `${describeOutage(outage)} (${formatList([...new Set(during)]) || 'no fault'})`;
+    const kinds = formatList([...new Set(during)]) || 'no fault';
+    return `${describeOutage(outage)} (${kinds})`;
   });
   if (periods.length > 0) {
     notes.push(['outages', periods.join('\n')]);
@@ -100,11 +102,10 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
 
 function describeFinding({ anomalies, faults }: Results, finding: Finding, cause: string | undefined): Note[] {
   const notes: Note[] = [];
-  const example = anomalies[finding.anomalies[0] ?? -1];
+  const [exampleIndex] = finding.anomalies;
+  const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
   if (example !== undefined) {
-    const { kind, sentence, lines = [] } = example;
-    const where = `${lines.length === 1 ? 'line' : 'lines'} ${formatList(abbreviate(lines, maxLines, String))}`;
-    notes.push(['example', `${kind}: ${sentence}${lines.length === 0 ? '' : ` See ${where}.`}`]);
+    notes.push(['example', describeExample(example)]);
   }
 
   const related = finding.anomalies.flatMap((index) => anomalies[index] ?? []);
@@ -127,6 +128,15 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
     notes.push(['faults', active.join('\n') || describeNoFault(faults, finding)]);
   }
   return notes;
+}
+
+function describeExample({ kind, sentence, lines = [] }: Anomaly): string {
+  if (lines.length === 0) {
+    return `${kind}: ${sentence}`;
+  }
+  const noun = lines.length === 1 ? 'line' : 'lines';
+  const numbers = formatList(abbreviate(lines, maxLines, String));
+  return `${kind}: ${sentence} See ${noun} ${numbers}.`;
 }
 
 /** The time tells apart the repetitions of a fault. */

@@ -62,7 +62,8 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     program.command('complete');
     await load(args);
   }
-  program.commands.at(-1)?.description('print a shell completion script');
+  const completeCommand = program.commands.at(-1);
+  completeCommand?.description('print a shell completion script');
   addConfigHook(program);
   rejectRepeatedOptions(program);
 
@@ -141,11 +142,25 @@ function suggestSubcommand(program: Command, error: CommanderError): CommanderEr
   }
 
   const meant = program.commands.flatMap(({ commands }) => commands).find((command) => command.name() === name);
-  const isAccepted =
-    error.code === 'commander.unknownOption'
-      ? meant?.options.some(({ long }) => new RegExp(`'${long}['=]`).test(problem))
-      : error.code === 'commander.unknownCommand' || (error.code === 'commander.missingArgument' && rest.length === 0);
-  return meant?.parent && isAccepted ? suggest(meant.parent.name(), ...program.args) : error;
+  if (meant?.parent && wouldAccept(meant, error.code, problem, rest)) {
+    return suggest(meant.parent.name(), ...program.args);
+  }
+  return error;
+}
+
+/** Whether `command` would accept the arguments that commander has rejected with this error. */
+function wouldAccept(command: Command, errorCode: string, problem: string, args: readonly string[]): boolean {
+  switch (errorCode) {
+    case 'commander.unknownCommand':
+      return true;
+    case 'commander.missingArgument':
+      return args.length === 0;
+    case 'commander.unknownOption':
+      // The message quotes the option, as '--depth' or '--depth=10'.
+      return command.options.some(({ long }) => new RegExp(`'${long}['=]`).test(problem));
+    default:
+      return false;
+  }
 }
 
 /**

@@ -6,6 +6,8 @@ import type { LoopbackServer } from '../base/real/loopback-server.ts';
 import { type CheckOutcome, checkMarks, type Validity } from '../checker/verdict.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 
+const eraseLineSequence = '\r\u001b[2K';
+
 /** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
 const logIntervalMs = 10_000;
 
@@ -16,6 +18,7 @@ const logIntervalMs = 10_000;
 export class Terminal {
   static #hasPrintedJson = false;
   readonly #isTty = process.stderr.isTTY === true;
+  /** The status line that is on the screen. Empty if there is none. */
   #status = '';
   #lastLogMs = performance.now();
 
@@ -34,7 +37,7 @@ export class Terminal {
 
   /** Prints wrapped text after a label. Further lines are indented as far as the first. */
   printText(label: string, text: string): void {
-    this.#writeLine(process.stdout, hang(escapeControl(label), text));
+    this.#writeLine(process.stdout, wrapAfterLabel(escapeControl(label), text));
   }
 
   /**
@@ -42,11 +45,14 @@ export class Terminal {
    * verdict.
    */
   printVerdict(valid: Validity | null, summary: string): void {
-    this.#writeLine(process.stdout, hang(`${valid === null ? 'FAILED' : styled(valid, 'word')}  `, summary));
+    const word = valid === null ? 'FAILED' : styled(valid, 'word');
+    this.#writeLine(process.stdout, wrapAfterLabel(`${word}  `, summary));
   }
 
   printCheck(outcome: CheckOutcome, name: string, reason: string): void {
-    this.#writeLine(process.stdout, hang(`  ${styled(outcome, 'mark')} ${name && `${escapeControl(name)}  `}`, reason));
+    const nameColumn = name === '' ? '' : `${escapeControl(name)}  `;
+    const label = `  ${styled(outcome, 'mark')} ${nameColumn}`;
+    this.#writeLine(process.stdout, wrapAfterLabel(label, reason));
   }
 
   /**
@@ -55,7 +61,8 @@ export class Terminal {
    */
   printRow(valid: Validity | null, name: string, summary: string): void {
     const word = valid === null ? '-' : styled(valid, 'word');
-    const label = `  ${word}${' '.repeat('INVALID'.length - widthOf(word))}  ${escapeControl(name)}  `;
+    const padding = ' '.repeat('INVALID'.length - widthOf(word));
+    const label = `  ${word}${padding}  ${escapeControl(name)}  `;
     const firstLine = escapeControl(summary.replace(/\r?\n.*/s, ''));
     this.#writeLine(process.stdout, label + truncate(firstLine, terminalWidth() - widthOf(label)));
   }
@@ -121,7 +128,7 @@ export class Terminal {
 
   #erase(): void {
     if (this.#status !== '') {
-      process.stderr.write('\r\u001b[2K');
+      process.stderr.write(eraseLineSequence);
     }
   }
 
@@ -156,13 +163,16 @@ export function wrap(text: string, width: number): string[] {
   return text.split('\n').flatMap((line) => (line.length <= columns ? line.trimEnd() : breakLine(line, columns)));
 }
 
+/** Matches an indent, a command in backticks, or a number with its unit, such as `5 ms`. */
+const unbreakablePattern = /^ +|`[^`]*`|\d (?:m?s|%)(?!\w)/g;
+
 /** Stands in for a space at which no line may break. It is a private-use character. */
 const glue = '\ue000';
 
 function breakLine(line: string, columns: number): string[] {
   // Loading wrap-ansi takes about 0.1 s, so only output with a long line pays for it.
   const { default: wrapAnsi }: typeof import('wrap-ansi') = createRequire(import.meta.url)('wrap-ansi');
-  const glued = line.replace(/^ +|`[^`]*`|\d (?:m?s|%)(?!\w)/g, (phrase) => phrase.replaceAll(' ', glue));
+  const glued = line.replace(unbreakablePattern, (phrase) => phrase.replaceAll(' ', glue));
   return wrapAnsi(glued, columns).replaceAll(glue, ' ').split('\n');
 }
 
@@ -175,7 +185,7 @@ function truncate(text: string, width: number): string {
 const widthOf = (text: string): number => stripVTControlCharacters(text).length;
 
 /** Wraps text after a label, with a hanging indent. */
-function hang(label: string, text: string): string {
+function wrapAfterLabel(label: string, text: string): string {
   const indent = widthOf(label);
   return label + wrap(escapeControlLines(text), terminalWidth() - indent).join(`\n${' '.repeat(indent)}`);
 }
@@ -188,8 +198,9 @@ const verdictStyles = {
 } as const;
 
 function styled(outcome: CheckOutcome, form: 'word' | 'mark'): string {
-  const style = { ...verdictStyles[`${outcome}`], mark: checkMarks[`${outcome}`] };
-  return shouldColor() ? styleText(['bold', style.color], style[form]) : style[form];
+  const { word, color } = verdictStyles[`${outcome}`];
+  const text = form === 'word' ? word : checkMarks[`${outcome}`];
+  return shouldColor() ? styleText(['bold', color], text) : text;
 }
 
 /**

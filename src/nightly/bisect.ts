@@ -171,7 +171,8 @@ class Bisection {
       await promisify(execFile)('sh', ['-c', this.#request.build], { cwd: this.#worktree, maxBuffer: 1 << 28 });
       return null;
     } catch (thrown) {
-      return `skipped, the build failed: ${asChaosError(thrown, 'sh').message.trim().split('\n').at(-1)}`;
+      const lastLine = asChaosError(thrown, 'sh').message.trim().split('\n').at(-1);
+      return `skipped, the build failed: ${lastLine}`;
     }
   }
 
@@ -180,14 +181,15 @@ class Bisection {
     // The number of runs per process. Simulated runs all share one process. Docker runs execute one
     // at a time, so that testing can stop at the first failure.
     const batchSize = options.backend === 'sim' ? count : 1;
+    const runsDir = `${this.#worktree}/.runs`;
+    const cwd = join(this.#worktree, relative(this.#root, process.cwd()));
 
     let failed = 0;
     let checked = 0;
     for (let done = 0; done < count && !this.#request.interrupt.requested; done += batchSize) {
-      const batchResult = await this.#request.execute(
-        { ...options, seed: Number(options.seed) + done, seeds: batchSize, runsDir: `${this.#worktree}/.runs` },
-        { cwd: join(this.#worktree, relative(this.#root, process.cwd())), ...this.#distFolder() },
-      );
+      const batchOptions = { ...options, seed: Number(options.seed) + done, seeds: batchSize, runsDir };
+      const batchResult = await this.#request.execute(batchOptions, { cwd, ...this.#distFolder() });
+      // Only the counts and the anomalies are used, so the test needs no name.
       const outcome = summarizeBatch(batchResult, { name: '', workload: null }, this.#worktree);
       const matching = outcome.runs.filter(({ anomalies }) =>
         anomalies.some(({ kind }) => this.#request.kinds.includes(kind)),

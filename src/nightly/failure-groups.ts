@@ -10,6 +10,11 @@ import type { TestCase } from './scheduler.ts';
 
 const maxExamples = 10;
 
+interface CauseGroup {
+  readonly causes: readonly string[];
+  readonly runs: RunSummary[];
+}
+
 /**
  * Groups the failed runs by probable cause, across the workloads and faults of a system. Runs with
  * a planted bug (`--bug`) are grouped by that bug. Other runs are grouped if they share a finding,
@@ -19,7 +24,7 @@ export function groupByCause(
   allRuns: readonly RunSummary[],
   testCases: readonly TestCase[],
 ): readonly (readonly RunSummary[])[] {
-  const groups: { readonly causes: readonly string[]; readonly runs: RunSummary[] }[] = [];
+  const groups: CauseGroup[] = [];
   for (const run of allRuns.filter(({ valid }) => valid === false)) {
     const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
     const kinds = bug === null ? rootCauseKinds(run) : [bug];
@@ -30,12 +35,19 @@ export function groupByCause(
     for (const group of overlapping) {
       groups.splice(groups.indexOf(group), 1);
     }
-    // The array is reused, because copying it for each run would take quadratic time.
-    const runs = overlapping.length > 1 ? overlapping.flatMap((group) => group.runs) : (overlapping[0]?.runs ?? []);
-    runs.push(run);
-    groups.push({ causes: [...new Set([...overlapping.flatMap((group) => group.causes), ...causes])], runs });
+    const union = mergeGroups(overlapping);
+    union.runs.push(run);
+    groups.push({ causes: [...new Set([...union.causes, ...causes])], runs: union.runs });
   }
   return groups.map(({ runs }) => runs);
+}
+
+function mergeGroups(groups: readonly CauseGroup[]): CauseGroup {
+  // A single group is reused, because copying it for each run would take quadratic time.
+  if (groups.length === 1) {
+    return groups[0]!;
+  }
+  return { causes: groups.flatMap(({ causes }) => causes), runs: groups.flatMap(({ runs }) => runs) };
 }
 
 /**
@@ -59,7 +71,13 @@ function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] 
  * report, and otherwise 3.
  */
 export function exampleRank({ shrunk, cause, folder }: RunSummary): number {
-  return [shrunk, cause, folder, true].findIndex(Boolean);
+  if (shrunk) {
+    return 0;
+  }
+  if (cause) {
+    return 1;
+  }
+  return folder ? 2 : 3;
 }
 
 interface GroupContext {
@@ -88,9 +106,11 @@ export function toFailureGroup(runs: readonly RunSummary[], context: GroupContex
   const examples = runs.toSorted((a, b) => exampleRank(a) - exampleRank(b) || testRank(a) - testRank(b));
   const { findings, anomalies, summary, cause = null } = present(examples[0], 'a failure has no runs');
 
+  const headline = findings[0]?.title ?? summary;
+  const bugNote = bug === null ? '' : ` (planted bug ${bug})`;
   return {
     fingerprint,
-    title: `${system}: ${findings[0]?.title ?? summary}${bug === null ? '' : ` (planted bug ${bug})`}`,
+    title: `${system}: ${headline}${bugNote}`,
     cause,
     failedRuns: runs.length,
     system,
@@ -123,9 +143,10 @@ function findOnset(
 ): Pick<FailureGroup, 'firstSeen' | 'lastGood'> {
   const earlier = pastRuns.filter(({ id }) => id !== current.id);
   const firstIndex = earlier.findIndex(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
-  const lastGood = firstIndex < 0 ? earlier.at(-1) : earlier[firstIndex - 1];
+  const isNew = firstIndex < 0;
+  const lastGood = isNew ? earlier.at(-1) : earlier[firstIndex - 1];
   return {
-    firstSeen: refOf(earlier[firstIndex] ?? current),
+    firstSeen: refOf(isNew ? current : earlier[firstIndex]!),
     lastGood: lastGood === undefined ? null : refOf(lastGood),
   };
 }

@@ -125,7 +125,11 @@ export function readNightly(folder: string): StoredNightly {
  * then repeated.
  */
 export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
-  return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.index]), batch])).values()];
+  const latest = new Map<string, BatchRecord>();
+  for (const batch of batches) {
+    latest.set(JSON.stringify([batch.test, batch.index]), batch);
+  }
+  return [...latest.values()];
 }
 
 /**
@@ -187,28 +191,33 @@ export function timeUsedMs(batches: readonly BatchRecord[]): number {
  * Merges a nightly run's shards into one folder. Copies their runs and returns all their batches.
  */
 export function copyShards(shards: readonly StoredNightly[], folder: string): readonly BatchRecord[] {
-  return shards.flatMap(({ folder: from, manifest, batches }) => {
-    const shardPath = `${nightlyFiles.runs}/shard-${manifest.shard.number}`;
-    wrapWriteErrors(folder, () => {
-      for (const { path } of listFilesRecursive(join(from, nightlyFiles.runs))) {
-        const copy = join(folder, shardPath, path);
-        mkdirSync(dirname(copy), { recursive: true });
-        copyFileSync(join(from, nightlyFiles.runs, path), copy);
-      }
-    });
+  const merged: BatchRecord[] = [];
+  for (const shard of shards) {
+    const shardPath = `${nightlyFiles.runs}/shard-${shard.manifest.shard.number}`;
+    wrapWriteErrors(folder, () => copyFiles(join(shard.folder, nightlyFiles.runs), join(folder, shardPath)));
 
-    const relocate = (path: string | null): string | null => path?.replace(nightlyFiles.runs, shardPath) ?? null;
-    const relocateRun = (run: RunSummary): RunSummary => {
-      const moved = { ...run, folder: relocate(run.folder) };
-      return run.shrunk ? { ...moved, shrunk: relocate(run.shrunk) } : moved;
-    };
-    return batches.map((batch) => {
-      const runs = batch.runs.map(relocateRun);
-      const merged = { ...batch, runs };
-      appendBatch(folder, merged);
-      return merged;
-    });
-  });
+    for (const batch of shard.batches) {
+      const relocated = { ...batch, runs: batch.runs.map((run) => relocateRun(run, shardPath)) };
+      appendBatch(folder, relocated);
+      merged.push(relocated);
+    }
+  }
+  return merged;
+}
+
+function copyFiles(fromFolder: string, toFolder: string): void {
+  for (const { path } of listFilesRecursive(fromFolder)) {
+    const copy = join(toFolder, path);
+    mkdirSync(dirname(copy), { recursive: true });
+    copyFileSync(join(fromFolder, path), copy);
+  }
+}
+
+/** Points a run's paths at the copies: `runs/x` becomes `runs/shard-2/x`. */
+function relocateRun(run: RunSummary, shardPath: string): RunSummary {
+  const relocate = (path: string | null): string | null => path?.replace(nightlyFiles.runs, shardPath) ?? null;
+  const moved = { ...run, folder: relocate(run.folder) };
+  return run.shrunk ? { ...moved, shrunk: relocate(run.shrunk) } : moved;
 }
 
 /** Reads a file with one JSON document per line. An incomplete last line is ignored. */
@@ -235,7 +244,7 @@ function parseOrThrow<T>(path: string, text: string): T {
 
 /**
  * Calls `write`, and converts any error to a user-facing one that suggests choosing another path
- * with `flag`.
+ * with `flag`. That is null if no flag sets the path.
  */
 export function wrapWriteErrors(
   path: string,

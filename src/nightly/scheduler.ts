@@ -77,6 +77,7 @@ interface TestProgress {
 /** Hands out one shard's batches. Known failures go first, and then the tests advance evenly. */
 export class BatchScheduler {
   readonly #tests: readonly TestCase[];
+  /** The same tests, in the order that decides between those that are equally far behind. */
   readonly #order: readonly TestCase[];
   readonly #progress: ReadonlyMap<string, TestProgress>;
   readonly #seed: number;
@@ -110,7 +111,10 @@ export class BatchScheduler {
     // If some tests have failed but have too few runs to estimate their failure rate, give every
     // second batch to one of them.
     const failing = eligible.filter((test) => this.#needsMoreSamples(test));
-    const isTurnOfFailing = failing.length > 0 && this.#picksWhileFailing++ % 2 === 1;
+    const isTurnOfFailing = failing.length > 0 && this.#picksWhileFailing % 2 === 1;
+    if (failing.length > 0) {
+      this.#picksWhileFailing++;
+    }
     const candidates = isTurnOfFailing ? failing : eligible;
 
     // The test that is furthest behind goes next.
@@ -155,6 +159,7 @@ export class BatchScheduler {
       return null;
     }
 
+    // This shard has every `count`th batch, as in the example at the top of this file.
     const { number, count } = this.#shard;
     const rotation = this.#tests.indexOf(test) % count;
     let index = (number - 1 - rotation + count) % count;
@@ -176,6 +181,7 @@ export class BatchScheduler {
   #batchAt(test: TestCase, index: number): Batch {
     const { swarmSize } = test;
     if (swarmSize !== undefined) {
+      // A swarm's consecutive seeds are cut into nearly equal parts. Seeds wrap around at 2^32.
       const offsetOf = (batch: number): number => Math.floor((batch * swarmSize) / batchCountFor(swarmSize));
       const offset = offsetOf(index);
       return { test, index, runs: offsetOf(index + 1) - offset, firstSeed: (this.#seed + offset) % 2 ** 32 };

@@ -58,9 +58,19 @@ export function triage(
   // Valid tests do not make up for what is missing.
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
-  const isUnknownSwarm =
-    testCases.some(({ swarmSize }) => swarmSize) && batches.every(({ unknownReason }) => unknownReason);
+  const isSwarm = testCases.some(({ swarmSize }) => swarmSize);
+  const isUnknownSwarm = isSwarm && batches.every(({ unknownReason }) => unknownReason);
   const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0 || isUnknownSwarm;
+
+  const warnings = new Set(batches.flatMap(({ warnings = [] }) => warnings));
+  const sentences = [
+    summary,
+    // If no test ran at all, the summary already says so.
+    ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
+    ...swarmGaps,
+    ...tests.flatMap((test) => describeUnchecked(test, batches)),
+    ...[...warnings].map((warning) => `Warning: ${warning}.`),
+  ];
 
   return {
     format: 1,
@@ -72,13 +82,7 @@ export function triage(
     machines,
     command,
     valid: valid === true && isIncomplete ? 'unknown' : valid,
-    summary: [
-      summary,
-      ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
-      ...swarmGaps,
-      ...tests.flatMap((test) => describeUnchecked(test, batches)),
-      ...new Set(batches.flatMap(({ warnings = [] }) => warnings.map((warning) => `Warning: ${warning}.`))),
-    ].join(' '),
+    summary: sentences.join(' '),
     tests,
     skippedTests,
     missingShards,
@@ -145,8 +149,10 @@ function groupInconclusive(batches: readonly BatchRecord[]): readonly Inconclusi
   const byCode = new Map<string, InconclusiveReason>();
   for (const { test, inconclusive } of batches) {
     for (const reason of inconclusive) {
-      const { runs, tests, ...first } = byCode.get(reason.code) ?? { ...reason, runs: 0, tests: [] };
-      byCode.set(reason.code, { ...first, runs: runs + reason.runs, tests: [...new Set([...tests, test])] });
+      const total = byCode.get(reason.code) ?? { ...reason, runs: 0, tests: [] };
+      const { runs, tests, ...description } = total;
+      const affectedTests = new Set([...tests, test]);
+      byCode.set(reason.code, { ...description, runs: runs + reason.runs, tests: [...affectedTests] });
     }
   }
   return [...byCode.values()].sort((a, b) => b.runs - a.runs);
@@ -217,6 +223,7 @@ function describeSwarmGap({ name, swarmSize }: TestCase, tests: readonly Nightly
 
 /** Lists what none of a test's batches has checked. */
 function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchRecord[]): readonly string[] {
+  // A gap counts only if every batch has it, so the first batch's gaps are the only candidates.
   const [first, ...others] = allBatches.filter(({ test }) => test === name);
   const gaps = (first?.ineffectiveFaults ?? [])
     .filter((kind) => others.every(({ ineffectiveFaults }) => ineffectiveFaults?.includes(kind)))

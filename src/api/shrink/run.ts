@@ -82,14 +82,14 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
 
   // The budget begins after the recording, which could otherwise use all of a short one on a busy
   // machine.
-  const endMs = performance.now() + budgetMs;
+  const deadlineMs = performance.now() + budgetMs;
 
   const { smallest, attempts, isMinimal } = await raceForcedStop(
     interrupt,
     shrinkScript({
       ...original,
       pool,
-      shouldStop: () => interrupt.requested || performance.now() > endMs,
+      shouldStop: () => interrupt.requested || performance.now() > deadlineMs,
       onProgress: (progress) => emit({ type: 'shrink', ...progress }),
     }),
   );
@@ -103,7 +103,8 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
 
   const { run, size } = smallest;
   const search = { run, pool, failure: original.failure, endMs: 1000 * size.seconds };
-  const { noReturn, noReturnSentence } = await searchNoReturn(search, endMs + budgetMs * noReturnBudgetRatio, context);
+  const extendedDeadlineMs = deadlineMs + budgetMs * noReturnBudgetRatio;
+  const { noReturn, noReturnSentence } = await searchNoReturn(search, extendedDeadlineMs, context);
 
   // The first interrupt stops only the search: the smallest run must still be stored.
   const forcedInterrupt = new Interrupt();

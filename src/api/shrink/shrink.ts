@@ -70,15 +70,8 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
   requireInvalid(path, check(operations));
 
-  // The shrunk history is written as JSON lines, whose defaults may differ from those of the
-  // original format.
-  const { nilRead, failedCas } = formatSemantics[format];
   const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
-  const inherited = {
-    ...(nilRead !== formatSemantics.jsonl.nilRead && { nilRead }),
-    ...(failedCas !== formatSemantics.jsonl.failedCas && { failedCas }),
-    ...checkSettings,
-  };
+  const inherited = { ...defaultsUnlikeJsonl(format), ...checkSettings };
   const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
     const semantics = semanticsOf({ ...request, format });
     const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
@@ -90,15 +83,27 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   return shrinkHistory({ path, test: null, operations, check, commandOf, budgetMs: values.budgetMs }, context);
 }
 
+/**
+ * The defaults of a format that differ from those of JSON lines. The shrunk history is written as
+ * JSON lines, so the command that checks it must state them.
+ */
+function defaultsUnlikeJsonl(format: keyof typeof formatSemantics) {
+  const { nilRead, failedCas } = formatSemantics[format];
+  return {
+    ...(nilRead !== formatSemantics.jsonl.nilRead && { nilRead }),
+    ...(failedCas !== formatSemantics.jsonl.failedCas && { failedCas }),
+  };
+}
+
 async function shrinkFolder(
   folder: string,
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult | HistoryShrinkResult> {
   const { budgetMs } = values;
-  const loaded = values.workload && (await loadWorkload(values.workload));
-  const { test, results } = readOriginal(folder, { workload: loaded?.definition });
-  const workload = workloadOf(test.options, { workload: loaded?.definition });
+  const userWorkload = values.workload && (await loadWorkload(values.workload));
+  const { test, results } = readOriginal(folder, { workload: userWorkload?.definition });
+  const workload = workloadOf(test.options, { workload: userWorkload?.definition });
   requireInvalid(folder, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
 
@@ -106,7 +111,7 @@ async function shrinkFolder(
   if (test.options.backend === 'docker') {
     const check = (history: readonly Operation[]) =>
       checkRun(test.options, history, { ...checkRequestOf(values), workload });
-    const flag = loaded?.module == null ? '' : ` --workload ${shellQuote(loaded.module)}`;
+    const flag = userWorkload?.module == null ? '' : ` --workload ${shellQuote(userWorkload.module)}`;
     const commandOf = (output: string) => `${checkCommandOf(output, withDefaults(limitOptions, values))}${flag}`;
     return shrinkHistory({ path: folder, test, operations, check, commandOf, budgetMs }, context);
   }
@@ -149,7 +154,9 @@ async function shrinkSimulated(
   requireInvalid(`the replay of ${report}`, results);
 
   const version = test.versions['raft-chaos'] ?? 'unknown';
-  const mismatchRemedy = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
+  const mismatchRemedy =
+    `It was interrupted, or recorded by another version (${version}). ` +
+    `Run it again, and shrink that run: ${test.command}`;
   const request = { spec, results, operations, report, budgetMs, runsDirectory, mismatchRemedy };
   return withPool(code, (pool) => shrinkRun({ ...request, pool }, context));
 }

@@ -41,8 +41,10 @@ export function drawActions(
   lifelines: readonly string[],
   onSelect: (action: ActionSummary) => void,
 ): void {
-  const rank = ({ kind }: ActionSummary): number => kinds.indexOf(kind ?? '');
-  const sorted = actions.toSorted((a, b) => (a.lifeline ?? -1) - (b.lifeline ?? -1) || rank(a) - rank(b));
+  // Actions without a node come first, and within a node those without a kind.
+  const nodeRank = ({ lifeline }: ActionSummary): number => lifeline ?? -1;
+  const kindRank = ({ kind }: ActionSummary): number => (kind === null ? -1 : kinds.indexOf(kind));
+  const sorted = actions.toSorted((a, b) => nodeRank(a) - nodeRank(b) || kindRank(a) - kindRank(b));
   const listItem = (action: ActionSummary): HTMLElement => {
     const button = actionButton(action, sorted.indexOf(action) + 1, () => onSelect(action));
     return h('li', {}, button);
@@ -94,5 +96,7 @@ export function actionButtons(): HTMLButtonElement[] {
 /** Focuses the action with this index, or the nearest one. */
 export function focusAction(index: number): void {
   const buttons = actionButtons();
-  (buttons[Math.min(Math.max(index, 0), buttons.length - 1)] ?? byId('actions')).focus();
+  const nearestIndex = Math.min(Math.max(index, 0), buttons.length - 1);
+  const target = buttons[nearestIndex] ?? byId('actions');
+  target.focus();
 }

@@ -32,14 +32,22 @@ export function drawState(current: StateResponse, lifelines: readonly string[]):
  * Shows the current step and what it changed, plus the number of next actions for screen readers.
  */
 function drawCurrentStep({ path, withinBoundary, changes, actions }: StateResponse): void {
-  const index = path.length - 1;
-  const titles = ['Choose an initial state.', 'Initial state.'];
-  byId('now').replaceChildren(
-    h('p', { class: 'step' }, titles[index + 1] ?? `Step ${index}: ${path[index]?.description}`),
-    ...(withinBoundary ? [] : [h('p', { class: 'outside' }, 'State out of bounds, so it is not explored.')]),
-    ...(changes.length === 0 ? [] : [h('ul', { class: 'changes' }, listItems(changes))]),
-    srOnly(plural(actions.length, 'next action')),
-  );
+  const parts: HTMLElement[] = [h('p', { class: 'step' }, stepTitle(path))];
+  if (!withinBoundary) {
+    parts.push(h('p', { class: 'outside' }, 'State out of bounds, so it is not explored.'));
+  }
+  if (changes.length > 0) {
+    parts.push(h('ul', { class: 'changes' }, listItems(changes)));
+  }
+  byId('now').replaceChildren(...parts, srOnly(plural(actions.length, 'next action')));
+}
+
+function stepTitle(path: StateResponse['path']): string {
+  const last = path.at(-1);
+  if (last === undefined) {
+    return 'Choose an initial state.';
+  }
+  return path.length === 1 ? 'Initial state.' : `Step ${path.length - 1}: ${last.description}`;
 }
 
 /**
@@ -78,6 +86,9 @@ function drawCard(node: NodeCard, before: NodeCard | null): HTMLElement {
   );
 }
 
+/** The style sheet has this many colours for terms: `t0`, `t1` and so on. */
+const termColours = 6;
+
 /** Draws a log as in the Raft paper: one box per entry, labelled and coloured by term. */
 function logBoxes(entries: readonly LogBox[], before: readonly LogBox[] | null): HTMLElement {
   if (entries.length === 0) {
@@ -88,13 +99,15 @@ function logBoxes(entries: readonly LogBox[], before: readonly LogBox[] | null):
     const isNew = before !== null && !isSameEntry(entry, before[index]);
     const flags = { committed, unsynced: !durable, changed: isNew };
     const classes = Object.entries(flags).flatMap(([name, isSet]) => (isSet ? [name] : []));
+    const commitNote = committed ? 'committed' : 'not committed';
+    const syncNote = durable ? '' : ', not yet synced to disk';
     return h(
       'li',
-      { class: ['box', `t${term % 6}`, ...classes].join(' ') },
+      { class: ['box', `t${term % termColours}`, ...classes].join(' ') },
       h('span', { class: 'index', 'aria-hidden': 'true' }, String(index + 1)),
       h('span', { class: 'term' }, srOnly(`entry ${index + 1}: term `), String(term)),
       h('span', { class: 'label' }, srOnly(', '), label),
-      srOnly(`, ${committed ? 'committed' : 'not committed'}${durable ? '' : ', not yet synced to disk'}`),
+      srOnly(`, ${commitNote}${syncNote}`),
     );
   });
   return h('ol', { class: 'log' }, boxes);

@@ -23,6 +23,13 @@ export interface Drawing {
 /** The distance from the top of a row to the middle of its first line of text, in pixels. */
 const rowMiddle = 13;
 
+const clientLifeline = 0;
+/** The lifeline of a name that is not a node's. It lies outside the visible area. */
+const noLifeline = -1;
+
+/** A column is as wide as the longest name, but together they take at most a share of the box. */
+const columnSize = { minPx: 54, charPx: 8, paddingPx: 12, maxShare: 0.45 };
+
 /**
  * Renders the column names and a list with a row for each step. That is the whole diagram on a
  * narrow screen.
@@ -36,10 +43,14 @@ export function stepRows({ nodes, steps, cause, noReturn }: Drawing): Html {
       index === cause && 'is-cause',
       index === noReturn && 'no-return',
     ];
-    return html`<li class="${classes.filter(Boolean).join(' ')}" data-row="${index}"><button type="button" tabindex="-1">${(timeNs / 1e9).toFixed(3)} s</button>
-<div>${index === cause && html`<strong>Cause</strong> `}${text}${stepDetails(step)}</div></li>`;
+    const className = classes.filter(Boolean).join(' ');
+    const causeLabel = index === cause ? html`<strong>Cause</strong> ` : null;
+    const time = html`<button type="button" tabindex="-1">${(timeNs / 1e9).toFixed(3)} s</button>`;
+    return html`<li class="${className}" data-row="${index}">${time}
+<div>${causeLabel}${text}${stepDetails(step)}</div></li>`;
   });
-  return html`<div class="names" aria-hidden="true"><span>clients</span>${nodes.map((node) => html`<span>${node}</span>`)}</div>
+  const names = nodes.map((node) => html`<span>${node}</span>`);
+  return html`<div class="names" aria-hidden="true"><span>clients</span>${names}</div>
 <div class="steps"><div class="lines" aria-hidden="true"></div><ol>${rows}</ol></div>`;
 }
 
@@ -60,12 +71,14 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   const columns = ['clients', ...nodes];
   const longest = Math.max(...nodes.map(({ length }) => length));
   // A name that does not fit wraps within its column.
-  const gap = Math.floor(Math.min(Math.max(54, 8 * longest + 12), (0.45 * box.clientWidth) / columns.length));
+  const wantedPx = Math.max(columnSize.minPx, columnSize.charPx * longest + columnSize.paddingPx);
+  const availablePx = (columnSize.maxShare * box.clientWidth) / columns.length;
+  const gap = Math.floor(Math.min(wantedPx, availablePx));
   box.style.setProperty('--column', `${gap}px`);
   box.style.setProperty('--columns', `${gap * columns.length}px`);
 
   const heights = [...box.querySelectorAll('li')].map((row) => row.getBoundingClientRect().height);
-  const lifelineOf = (node: string): number => (nodes.includes(node) ? nodes.indexOf(node) + 1 : -1);
+  const lifelineOf = (node: string): number => (nodes.includes(node) ? nodes.indexOf(node) + 1 : noLifeline);
   // The first row lies above the visible area. It stands for the past: earlier crashes, and the
   // origin of messages that were sent earlier.
   const past = markStep('crash', down.map(lifelineOf), '');
@@ -84,8 +97,10 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   if (lines === null) {
     return;
   }
-  lines.innerHTML =
-    html`<svg class="sequence" width="${width}" height="${height}" viewBox="0 ${top} ${width} ${height}">${rawHtml(drawLines(layout).join(''))}</svg>`.text;
+  const viewBox = `0 ${top} ${width} ${height}`;
+  const shapes = rawHtml(drawLines(layout).join(''));
+  const svg = html`<svg class="sequence" width="${width}" height="${height}" viewBox="${viewBox}">${shapes}</svg>`;
+  lines.innerHTML = svg.text;
 }
 
 /** The kinds of steps that have a mark of their own. */
@@ -100,10 +115,11 @@ function diagramStep(
   const { kind, nodes, text, from, client, sentNs, timeNs } = steps[index]!;
   // Some faults, such as a leadership transfer, list no nodes, so fall back to the names in their
   // description.
-  const lifelines = (nodes.length > 0 ? nodes : text.split(/[\s,;]+/))
-    .map(lifelineOf)
-    .filter((lifeline) => lifeline >= 0);
+  const names = nodes.length > 0 ? nodes : text.split(/[\s,;]+/);
+  const lifelines = names.map(lifelineOf).filter((lifeline) => lifeline !== noLifeline);
   const [node] = lifelines;
+
+  // Row 0 stands for the past.
   const row = index + 1;
   const arrow = (sender: number, receiver: number, sentIn: number): DiagramStep => ({
     ...markStep(kind === 'lost' ? 'drop' : 'deliver', [receiver], text),
@@ -111,11 +127,11 @@ function diagramStep(
   });
 
   if (node !== undefined && client !== undefined) {
-    return client === 'request' ? arrow(0, node, row) : arrow(node, 0, row);
+    return client === 'request' ? arrow(clientLifeline, node, row) : arrow(node, clientLifeline, row);
   }
 
-  const sender = from === undefined ? -1 : lifelineOf(from);
-  if (node === undefined || sender < 0) {
+  const sender = from === undefined ? noLifeline : lifelineOf(from);
+  if (node === undefined || sender === noLifeline) {
     return markStep(markKinds[kind] ?? 'choice', lifelines, text);
   }
   if (kind === 'late') {
@@ -126,13 +142,15 @@ function diagramStep(
   }
   // A message that was sent between two steps starts between their rows.
   const before = steps.findLastIndex((step) => step.timeNs <= sentNs);
-  return arrow(sender, node, before + (steps[before]?.timeNs === sentNs ? 1 : 1.5));
+  const rowBefore = before + 1;
+  const wasSentInThatStep = steps[before]?.timeNs === sentNs;
+  return arrow(sender, node, wasSentInThatStep ? rowBefore : rowBefore + 0.5);
 }
 
 /** A step without an arrow. If it has no lifeline, its mark lies outside the visible area. */
 function markStep(
   kind: DiagramStep['kind'],
-  [lifeline = -1, ...others]: readonly number[],
+  [lifeline = noLifeline, ...others]: readonly number[],
   label: string,
 ): DiagramStep {
   return { lifeline, others, kind, label, message: null, sent: [], notes: [] };

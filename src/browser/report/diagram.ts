@@ -1,5 +1,8 @@
 // The sequence diagram of a run's report: decides which steps to show for the selected moment, and
 // lets the user move the time cursor through them. diagram-drawing.ts draws them.
+//
+// A view is a list of steps: the explanation of one anomaly, or the whole run with or without its
+// routine steps. Only one page of the view is drawn at a time.
 
 import { formatSeconds } from '../../base/format.ts';
 import { type DiagramData, isRoutine, type ShownExplanation } from '../../report/explanation/diagram-data.ts';
@@ -12,6 +15,8 @@ import { currentSelection, onSelect, type Selection, select, setUrlParameters, u
 
 /** The number of a run's steps that are drawn at once. */
 const pageSize = 160;
+/** Stands for the index of a step that does not exist, as with `findIndex`. */
+const noStep = -1;
 
 export async function enableDiagram(): Promise<void> {
   const data: DiagramData = JSON.parse(byId('diagram-data').textContent);
@@ -22,77 +27,93 @@ export async function enableDiagram(): Promise<void> {
 /** Shows the explanation of the selected anomaly, or else the steps around the cursor. */
 class Diagram {
   readonly #box = byId('diagram-steps');
-  readonly #view = byId('diagram-view', HTMLSelectElement);
-  readonly #routine = byId('diagram-routine', HTMLInputElement);
+  readonly #viewMenu = byId('diagram-view', HTMLSelectElement);
+  readonly #routineCheckbox = byId('diagram-routine', HTMLInputElement);
   readonly #data: DiagramData;
-  readonly #all: readonly ExplanationStep[];
-  readonly #important: readonly ExplanationStep[];
+  readonly #allSteps: readonly ExplanationStep[];
+  readonly #importantSteps: readonly ExplanationStep[];
   readonly #resizes = new ResizeObserver(() => requestAnimationFrame(() => drawArrows(this.#box, this.#drawing)));
   #explanation: ShownExplanation | undefined;
-  /** The steps of the current view, of which those from `#first` on are drawn. */
+  /** The steps of the current view, of which those from `#pageStart` on are drawn. */
   #steps: readonly ExplanationStep[] = [];
-  #first = 0;
-  #drawing: Drawing = { nodes: [], steps: [], down: [], cause: -1, noReturn: -1 };
+  #pageStart = 0;
+  #drawing: Drawing = { nodes: [], steps: [], down: [], cause: noStep, noReturn: noStep };
   /**
    * The index of the step at the cursor. The cursor alone does not determine it, because steps can
    * share a time.
    */
-  #current = -1;
+  #currentIndex = noStep;
 
   constructor(data: DiagramData, steps: readonly ExplanationStep[]) {
     this.#data = data;
-    this.#all = steps;
-    this.#important = steps.filter((step) => !isRoutine(step));
+    this.#allSteps = steps;
+    this.#importantSteps = steps.filter((step) => !isRoutine(step));
 
-    this.#box.addEventListener('click', ({ target }) => {
-      const row = target instanceof Element && !target.closest('details') ? target.closest('[data-row]') : null;
-      if (row !== null) {
-        this.#selectStep(this.#first + Number(row.getAttribute('data-row')));
-      }
-    });
-    this.#box.addEventListener('keydown', (event) => {
-      if (event.key !== 'ArrowUp' && event.key !== 'ArrowDown') {
-        return;
-      }
-      event.preventDefault();
-      this.#box.focus({ preventScroll: true });
-      this.#selectStep(this.#current + (event.key === 'ArrowUp' ? -1 : 1));
-    });
-
-    this.#view.addEventListener('change', () => {
-      const chosen = data.explanations.find(({ item }) => item === this.#view.value);
-      const step = chosen === undefined ? this.#steps[this.#current] : chosen.steps.at(chosen.cause);
-      select({ at: (step?.timeNs ?? 0) / 1e9, item: chosen?.item ?? null });
-    });
-    this.#routine.addEventListener('change', () => {
-      setUrlParameters({ routine: Number(this.#routine.checked) });
+    this.#box.addEventListener('click', (event) => this.#onClick(event));
+    this.#box.addEventListener('keydown', (event) => this.#onKey(event));
+    this.#viewMenu.addEventListener('change', () => this.#onViewChosen());
+    this.#routineCheckbox.addEventListener('change', () => {
+      setUrlParameters({ routine: Number(this.#routineCheckbox.checked) });
       this.show(currentSelection());
     });
   }
 
+  #onClick({ target }: MouseEvent): void {
+    // Opening the details of a step does not select it.
+    if (!(target instanceof Element) || target.closest('details')) {
+      return;
+    }
+    const row = target.closest('[data-row]');
+    if (row !== null) {
+      this.#selectStep(this.#pageStart + Number(row.getAttribute('data-row')));
+    }
+  }
+
+  #onKey(event: KeyboardEvent): void {
+    if (event.key !== 'ArrowUp' && event.key !== 'ArrowDown') {
+      return;
+    }
+    event.preventDefault();
+    this.#box.focus({ preventScroll: true });
+    this.#selectStep(this.#currentIndex + (event.key === 'ArrowUp' ? -1 : 1));
+  }
+
+  /**
+   * An explanation opens at its cause, or else at its end. The whole run keeps the current time.
+   */
+  #onViewChosen(): void {
+    const chosen = this.#data.explanations.find(({ item }) => item === this.#viewMenu.value);
+    const step = chosen === undefined ? this.#steps[this.#currentIndex] : chosen.steps.at(chosen.cause);
+    select({ at: (step?.timeNs ?? 0) / 1e9, item: chosen?.item ?? null });
+  }
+
   show(selection: Selection): void {
     const routine = urlParameters().get('routine');
-    this.#routine.checked = routine === null ? !this.#data.tracesRoles : routine === '1';
+    this.#routineCheckbox.checked = routine === null ? !this.#data.tracesRoles : routine === '1';
     const explanation = this.#explanationFor(selection);
-    const steps = explanation?.steps ?? (this.#routine.checked ? this.#all : this.#important);
+    const steps = explanation?.steps ?? (this.#routineCheckbox.checked ? this.#allSteps : this.#importantSteps);
     const isNewView = steps !== this.#steps;
     this.#explanation = explanation;
     this.#steps = steps;
 
+    // Without a selected time, the whole run is shown from its start, and an explanation at its
+    // cause.
+    const defaultSeconds = explanation ? null : 0;
+    const seconds = selection.at ?? selection.range?.[0] ?? defaultSeconds;
+
     // Stay on the current step if it has the cursor's time, because others may have that time too.
-    const seconds = selection.at ?? selection.range?.[0] ?? (explanation ? null : 0);
-    const cause = explanation?.cause ?? -1;
-    const currentStep = steps[this.#current];
+    const cause = explanation?.cause ?? noStep;
+    const currentStep = steps[this.#currentIndex];
     if (isNewView || currentStep === undefined || currentStep.timeNs / 1e9 !== seconds) {
-      this.#current = stepAt(steps, seconds, cause);
+      this.#currentIndex = stepAt(steps, seconds, cause);
     }
 
-    const isDrawn = this.#current >= this.#first && this.#current < this.#first + pageSize;
+    const isDrawn = this.#currentIndex >= this.#pageStart && this.#currentIndex < this.#pageStart + pageSize;
     if (isNewView || !isDrawn) {
       this.#draw();
     }
     this.#highlightCurrent();
-    this.#reveal(isNewView && cause >= 0 ? cause : this.#current);
+    this.#reveal(isNewView && cause !== noStep ? cause : this.#currentIndex);
     this.#showCaptions(seconds);
   }
 
@@ -107,12 +128,12 @@ class Diagram {
     for (const row of this.#box.querySelectorAll('[aria-current]')) {
       row.removeAttribute('aria-current');
     }
-    this.#row(this.#current)?.setAttribute('aria-current', 'true');
+    this.#row(this.#currentIndex)?.setAttribute('aria-current', 'true');
   }
 
   #showCaptions(seconds: number | null): void {
     const explanation = this.#explanation;
-    this.#view.value = explanation?.item ?? '';
+    this.#viewMenu.value = explanation?.item ?? '';
     byId('diagram-detail').hidden = explanation !== undefined;
     byId('diagram-summary').innerHTML = (explanation ? explanationSummary(explanation) : this.#gapNote(seconds)).text;
     byId('diagram-note').textContent = [
@@ -126,17 +147,16 @@ class Diagram {
   #draw(): void {
     const all = this.#steps;
     const explanation = this.#explanation;
-    this.#first = Math.max(0, Math.min(this.#current - pageSize / 2, all.length - pageSize));
-    const steps = all.slice(this.#first, this.#first + pageSize);
+    this.#pageStart = Math.max(0, Math.min(this.#currentIndex - pageSize / 2, all.length - pageSize));
+    const steps = all.slice(this.#pageStart, this.#pageStart + pageSize);
     const noReturnNs = explanation?.noReturn?.timeNs ?? Number.POSITIVE_INFINITY;
     const noReturn = steps.findIndex(({ timeNs }) => timeNs >= noReturnNs);
-    const down = nodesDownAfter(all.slice(0, this.#first));
-    this.#drawing = { nodes: this.#data.nodes, steps, down, cause: explanation?.cause ?? -1, noReturn };
+    const down = nodesDownAfter(all.slice(0, this.#pageStart));
+    this.#drawing = { nodes: this.#data.nodes, steps, down, cause: explanation?.cause ?? noStep, noReturn };
 
-    const more = (row: number, label: string) =>
-      this.#first + row in all && html`<button type="button" class="more" data-row="${row}">${label}</button>`;
-    this.#box.innerHTML =
-      html`${more(-1, 'Earlier steps')}${stepRows(this.#drawing)}${more(pageSize, 'Later steps')}`.text;
+    const earlier = this.#pageButton(-1, 'Earlier steps');
+    const later = this.#pageButton(pageSize, 'Later steps');
+    this.#box.innerHTML = html`${earlier}${stepRows(this.#drawing)}${later}`.text;
     drawArrows(this.#box, this.#drawing);
 
     // The arrows must follow when the text of the rows wraps differently.
@@ -146,8 +166,16 @@ class Diagram {
     }
   }
 
+  /** A button that selects a row just outside the page. Null if the view has no such row. */
+  #pageButton(row: number, label: string): Html | null {
+    if (this.#steps[this.#pageStart + row] === undefined) {
+      return null;
+    }
+    return html`<button type="button" class="more" data-row="${row}">${label}</button>`;
+  }
+
   #row(index: number): HTMLElement | undefined {
-    return this.#box.querySelectorAll('li')[index - this.#first];
+    return this.#box.querySelectorAll('li')[index - this.#pageStart];
   }
 
   /**
@@ -165,12 +193,13 @@ class Diagram {
     // padding.
     const viewHeight = height - namesHeight;
     const rows = [...this.#box.querySelectorAll('li')].map((each) => each.getBoundingClientRect());
-    const end = rows.at(-1)?.bottom ?? row.bottom;
-    const wanted = Math.min(row.top - (viewHeight - row.height) / 2, end - viewHeight, row.top);
-    const first = rows.find((each) => each.top >= wanted) ?? row;
-    const padding = `${Math.max(0, first.top + viewHeight - end)}px`;
+    const listBottom = rows.at(-1)?.bottom ?? row.bottom;
+    const centredTop = row.top - (viewHeight - row.height) / 2;
+    const wantedTop = Math.min(centredTop, listBottom - viewHeight, row.top);
+    const topRow = rows.find((each) => each.top >= wantedTop) ?? row;
+    const padding = `${Math.max(0, topRow.top + viewHeight - listBottom)}px`;
     this.#box.querySelector<HTMLElement>('.steps')?.style.setProperty('padding-bottom', padding);
-    this.#box.scrollTop += first.top - top - this.#box.clientTop - namesHeight;
+    this.#box.scrollTop += topRow.top - top - this.#box.clientTop - namesHeight;
   }
 
   #selectStep(index: number): void {
@@ -178,7 +207,7 @@ class Diagram {
     if (step === undefined) {
       return;
     }
-    this.#current = index;
+    this.#currentIndex = index;
     const item = this.#explanation?.item ?? (step.operation === undefined ? null : `op${step.operation}`);
     select({ at: step.timeNs / 1e9, item });
   }
@@ -188,14 +217,19 @@ class Diagram {
     if (this.#steps.length === 0) {
       return html`<p class="note">There are no steps to show.</p>`;
     }
+    if (seconds === null) {
+      return html``;
+    }
+
+    // The page has the steps within a radius of certain moments, or all if the radius is null.
     const { momentsNs, radiusNs } = this.#data;
     const isCovered = (radius: number | null): boolean =>
-      seconds === null || radius === null || momentsNs.some((timeNs) => Math.abs(timeNs - seconds * 1e9) < radius);
-    if (isCovered(radiusNs.important) && (!this.#routine.checked || isCovered(radiusNs.routine))) {
+      radius === null || momentsNs.some((timeNs) => Math.abs(timeNs - seconds * 1e9) < radius);
+    if (isCovered(radiusNs.important) && (!this.#routineCheckbox.checked || isCovered(radiusNs.routine))) {
       return html``;
     }
     const missing = isCovered(radiusNs.important) ? 'Routine steps' : 'Steps';
-    return html`<p class="note">${missing} at ${formatSeconds(seconds ?? 0)} are not in this page. The nearest ones are shown.</p>`;
+    return html`<p class="note">${missing} at ${formatSeconds(seconds)} are not in this page. The nearest ones are shown.</p>`;
   }
 }
 
@@ -205,7 +239,7 @@ class Diagram {
  */
 function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause: number): number {
   if (seconds === null) {
-    return cause < 0 ? steps.length - 1 : cause;
+    return cause === noStep ? steps.length - 1 : cause;
   }
   const distance = (step: ExplanationStep): number => Math.abs(step.timeNs / 1e9 - seconds);
   // Times in links are rounded to milliseconds.

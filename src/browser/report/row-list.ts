@@ -8,6 +8,8 @@ import type { PanelData, Row } from '../../report/rows/row.ts';
 const windowRows = 90;
 /** The distance from an end of the rendered rows at which the window moves. */
 const edgePx = 150;
+/** A row at the bottom of the box is in view if more than this much of it shows. */
+const minVisiblePx = 20;
 const maxLabels = 3;
 
 /**
@@ -51,6 +53,7 @@ export class RowList {
     });
 
     box.addEventListener('keydown', (event) => {
+      // Without a cursor, the down arrow chooses the first rendered row.
       const cursor = this.#cursor ?? this.#first - 1;
       const position = { ArrowDown: cursor + 1, ArrowUp: cursor - 1, Home: 0, End: this.#rows.length - 1 }[event.key];
       if (position === undefined) {
@@ -66,12 +69,16 @@ export class RowList {
    * stays where it is.
    */
   show(rows: readonly Row[], cursor: number | null): void {
-    const target = rows[cursor ?? -1];
-    const top = target === undefined ? null : this.#topOf(this.#rows.indexOf(target));
-    const isInView = top !== null && top >= this.#body.offsetTop && top < this.#box.clientHeight - 20;
+    const cursorRow = cursor === null ? undefined : rows[cursor];
+    const oldTop = cursorRow === undefined ? null : this.#topOf(this.#rows.indexOf(cursorRow));
+    const isInView =
+      oldTop !== null && oldTop >= this.#body.offsetTop && oldTop < this.#box.clientHeight - minVisiblePx;
     this.#rows = rows;
     this.#cursor = cursor;
-    this.#render((cursor ?? 0) - windowRows / 2, cursor ?? 0, isInView ? top : null);
+
+    const anchor = cursor ?? 0;
+    this.#renderFrom(anchor - windowRows / 2);
+    this.#scrollTo(anchor, isInView ? oldTop : null);
   }
 
   /** Moves the window if the reader has scrolled near one of its ends, without a visible jump. */
@@ -84,7 +91,9 @@ export class RowList {
       return;
     }
     const anchor = this.#first + windowRows / 2;
-    this.#render(this.#first + (isNearEnd ? step : -step), anchor, this.#topOf(anchor));
+    const anchorTop = this.#topOf(anchor);
+    this.#renderFrom(this.#first + (isNearEnd ? step : -step));
+    this.#scrollTo(anchor, anchorTop);
   }
 
   /** Returns how far a row is below the top of the box. Null if it is not rendered. */
@@ -93,21 +102,25 @@ export class RowList {
     return element === undefined ? null : element.offsetTop - this.#box.scrollTop;
   }
 
-  /**
-   * Renders the window that begins at `first`, and scrolls only the box, so that the row at
-   * `anchor` is `top` pixels, or else a third, down the box.
-   */
-  #render(first: number, anchor: number, top: number | null): void {
+  #renderFrom(first: number): void {
     this.#first = Math.max(0, Math.min(first, this.#rows.length - windowRows));
     const rows = this.#rows.slice(this.#first, this.#first + windowRows);
-    this.#body.innerHTML = html`${rows.map((row, at) => this.#row(row, this.#first + at === this.#cursor))}`.text;
-    this.#box.scrollTop += (this.#topOf(anchor) ?? 0) - (top ?? this.#box.clientHeight / 3);
+    const rendered = rows.map((row, offset) => this.#row(row, this.#first + offset));
+    this.#body.innerHTML = html`${rendered}`.text;
   }
 
-  #row(row: Row, isCursor: boolean): Html {
+  /** Scrolls only the box, so that a row is `top` pixels down it, or a third if that is null. */
+  #scrollTo(position: number, top: number | null): void {
+    const currentTop = this.#topOf(position) ?? 0;
+    const wantedTop = top ?? this.#box.clientHeight / 3;
+    this.#box.scrollTop += currentTop - wantedTop;
+  }
+
+  #row(row: Row, position: number): Html {
+    const isCursor = position === this.#cursor;
     const { time, note, cells } = row;
     const cell = (column: string): Html => html`<td class="is-${column}">${this.#cell(row, column)}</td>`;
-    const timePrefix = time !== null && `${formatTime(time)} · `;
+    const timePrefix = time !== null ? `${formatTime(time)} · ` : null;
     const content =
       note === undefined
         ? this.#columns.map(cell)
@@ -125,11 +138,13 @@ export class RowList {
       return html`<span class="type ${value}">${value}</span>`;
     }
     if (column === 'text') {
-      return html`<div>${value}${!!cells['error'] && html` <em>${cells['error']}</em>`}</div>`;
+      const error = cells['error'] ? html` <em>${cells['error']}</em>` : null;
+      return html`<div>${value}${error}</div>`;
     }
     if (column !== 'faults' || time === null) {
       return typeof value === 'string' ? value : abbreviate(value);
     }
+    // A row without an end is an instant, but a fault without one was never healed.
     const active = this.#faults.filter(({ from, to }) => from <= (end ?? time) && time <= (to ?? time));
     return abbreviate(active.map(({ id }) => id));
   }

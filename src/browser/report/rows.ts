@@ -82,11 +82,22 @@ function find<Tag extends keyof HTMLElementTagNameMap>(section: HTMLElement, tag
 function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entries: readonly Row[]): void {
   for (const element of section.querySelectorAll<HTMLElement>('[data-column]')) {
     const { column = '' } = element.dataset;
-    const hasValue = ({ cells, time }: Row): boolean => (column === 'time' ? time !== null : !!cells[column]?.length);
-    const isUsed = column === 'faults' ? faults.length > 0 : column === 'text' || entries.some(hasValue);
-    if (!isUsed) {
+    if (!isColumnUsed(column, faults, entries)) {
       element.remove();
     }
+  }
+}
+
+function isColumnUsed(column: string, faults: PanelData['faults'], entries: readonly Row[]): boolean {
+  switch (column) {
+    case 'text':
+      return true;
+    case 'faults':
+      return faults.length > 0;
+    case 'time':
+      return entries.some(({ time }) => time !== null);
+    default:
+      return entries.some(({ cells }) => cells[column]?.length);
   }
 }
 
@@ -105,7 +116,11 @@ function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
  */
 function testFor(name: string, value: string): (row: Row) => boolean {
   if (name !== 'search') {
-    return ({ cells: { [name]: cell } }) => (typeof cell === 'object' ? cell.includes(value) : cell === value);
+    return ({ cells }) => {
+      // A cell holds one value, or a list of them.
+      const cell = cells[name];
+      return typeof cell === 'object' ? cell.includes(value) : cell === value;
+    };
   }
   const words = value.toLowerCase().split(/\s+/);
   return ({ cells, note }) => {
@@ -134,6 +149,9 @@ function cursorPosition(rows: readonly Row[], { at, item }: Selection): number |
   if (selected >= 0) {
     return selected;
   }
-  const last = at === null ? -1 : rows.findLastIndex(({ time }) => time !== null && time <= at);
+  if (at === null) {
+    return null;
+  }
+  const last = rows.findLastIndex(({ time }) => time !== null && time <= at);
   return last < 0 ? null : last;
 }

@@ -15,6 +15,8 @@ import { currentSelection, onSelect, roundTime, type Selection, select } from '.
 type Range = readonly [from: number, to: number];
 
 const wholeRun: Range = [0, data.end];
+/** The narrowest range, in seconds. */
+const minWidth = Math.max(0.001, data.end / 10_000);
 const menu = byId('view', HTMLSelectElement);
 const overview = byId('overview');
 /** The lanes of the nodes' roles. Null if the nodes have none. */
@@ -49,9 +51,6 @@ function fitRange(from: number, requestedWidth: number): Range {
   return [roundTime(start), roundTime(start + width)];
 }
 
-/** The narrowest range, in seconds. */
-const minWidth = Math.max(0.001, data.end / 10_000);
-
 function zoom(factor: number): void {
   const [from, to] = visibleRange();
   const width = (to - from) * factor;
@@ -63,12 +62,12 @@ function zoom(factor: number): void {
  * Selects the next anomaly (`direction` 1) or the previous one (-1), wrapping around at the ends.
  */
 function stepToAnomaly(direction: number): void {
+  // Without a cursor, begin before the run.
   const at = currentSelection().at ?? -1;
   const { ticks } = data;
-  const tick =
-    direction > 0
-      ? (ticks.find(({ time }) => time > at) ?? ticks[0])
-      : (ticks.findLast(({ time }) => time < at) ?? ticks.at(-1));
+  const next = ticks.find(({ time }) => time > at) ?? ticks[0];
+  const previous = ticks.findLast(({ time }) => time < at) ?? ticks.at(-1);
+  const tick = direction > 0 ? next : previous;
   if (tick !== undefined) {
     select({ at: tick.time, item: tick.item });
   }
@@ -78,9 +77,17 @@ function stepToAnomaly(direction: number): void {
  * The keys of a slider. The steps are fractions of the visible range, so zooming in makes them
  * finer.
  */
+const keySteps = new Map([
+  ['ArrowLeft', -0.01],
+  ['ArrowRight', 0.01],
+  ['PageDown', -0.1],
+  ['PageUp', 0.1],
+  ['Home', -Infinity],
+  ['End', Infinity],
+]);
+
 function moveByKey(event: KeyboardEvent): void {
-  const steps = { ArrowLeft: -0.01, ArrowRight: 0.01, PageDown: -0.1, PageUp: 0.1, Home: -Infinity, End: Infinity };
-  const step = new Map(Object.entries(steps)).get(event.key);
+  const step = keySteps.get(event.key);
   if (step === undefined || event.altKey) {
     return;
   }
@@ -119,6 +126,27 @@ function enableLanes(element: HTMLElement, range: () => Range): void {
 function show({ at, range, item }: Selection): void {
   const [from, to] = visibleRange();
   const percent = (seconds: number): string => `${(100 * seconds) / data.end}%`;
+  zoomCharts([from, to]);
+
+  // The lanes are zoomed by scaling and shifting their inner SVG elements.
+  setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
+  // Without a selected time, the cursor is moved out of sight.
+  const cursorX = percent(at ?? -data.end);
+  setAll('line.cursor', { x1: cursorX, x2: cursorX });
+  setAll('rect.range', { x: percent(from), width: percent(range === null ? 0 : to - from) });
+  drawLabels(overview, wholeRun);
+  if (lanes !== null) {
+    drawLabels(lanes, [from, to]);
+  }
+
+  const description = describeCursor(at, item);
+  setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
+  byId('shown').textContent = description;
+  const itemOption = [...menu.options].find(({ value }) => value.endsWith(`&item=${item}`));
+  menu.value = itemOption?.value ?? '';
+}
+
+function zoomCharts([from, to]: Range): void {
   for (const chart of Object.values(charts)) {
     const axis = chart.options.scales?.['x'] ?? {};
     const isSameRange = axis.min === from && axis.max === to;
@@ -129,20 +157,6 @@ function show({ at, range, item }: Selection): void {
       chart.update('none');
     }
   }
-
-  // The lanes are zoomed by scaling and shifting their inner SVG elements.
-  setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
-  setAll('line.cursor', { x1: percent(at ?? -data.end), x2: percent(at ?? -data.end) });
-  setAll('rect.range', { x: percent(from), width: percent(range === null ? 0 : to - from) });
-  drawLabels(overview, wholeRun);
-  if (lanes !== null) {
-    drawLabels(lanes, [from, to]);
-  }
-
-  const description = describeCursor(at, item);
-  setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
-  byId('shown').textContent = description;
-  menu.value = [...menu.options].find(({ value }) => value.endsWith(`&item=${item}`))?.value ?? '';
 }
 
 function describeCursor(at: number | null, item: string | null): string {
@@ -150,9 +164,10 @@ function describeCursor(at: number | null, item: string | null): string {
     return 'click or drag below';
   }
   const tick = data.ticks.find((candidate) => candidate.item === item && candidate.time === at);
-  const operation = /^op\d+$/.test(item ?? '') ? ` #${item?.slice(2)}` : '';
+  const isOperation = item !== null && /^op\d+$/.test(item);
+  const operation = isOperation ? ` #${item.slice('op'.length)}` : '';
   // The menu already names a listed anomaly.
-  const kind = tick === undefined || operation === '' ? '' : ` ${tick.kind}`;
+  const kind = tick !== undefined && isOperation ? ` ${tick.kind}` : '';
   const count = tick === undefined || tick.count === 1 ? '' : `, first of ${tick.count}`;
   return `${formatSeconds(at)}${operation}${kind}${count}`;
 }
@@ -167,6 +182,8 @@ function setAll(selector: string, attributes: Readonly<Record<string, string>>):
 
 /** The estimated width of a character in a bar's label. */
 const charWidthPx = 6.4;
+const labelPaddingPx = 8;
+const tickSpacingPx = 60;
 
 /**
  * Keeps the label of each timeline bar within the part of the bar that is visible at the current
@@ -184,7 +201,7 @@ function drawLabels(container: HTMLElement, [from, to]: Range): void {
     const { at, share, long = '', short = '' } = label.dataset;
     const begin = Math.max(Number(at) / 100, from / data.end);
     const end = Math.min((Number(at) + Number(share)) / 100, to / data.end);
-    const availableWidth = (end - begin) * runWidthPx - 8;
+    const availableWidth = (end - begin) * runWidthPx - labelPaddingPx;
     const text = [long, short].find(({ length }) => length * charWidthPx <= availableWidth);
     label.setAttribute('x', `${begin * 100}%`);
     label.classList.toggle('hidden', text === undefined);
@@ -193,7 +210,11 @@ function drawLabels(container: HTMLElement, [from, to]: Range): void {
     }
   }
 
-  const ticks = linearTicks(from, to, axis.clientWidth / 60);
+  drawAxis(axis, [from, to]);
+}
+
+function drawAxis(axis: Element, [from, to]: Range): void {
+  const ticks = linearTicks(from, to, axis.clientWidth / tickSpacingPx);
   const x = (tick: number): number => (100 * (tick - from)) / (to - from);
   const labels = ticks.map(
     (tick) => html`<text x="${x(tick)}%" y="14" class="axis-label" text-anchor="middle">${tick}</text>`,

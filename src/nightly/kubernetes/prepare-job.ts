@@ -41,7 +41,8 @@ export async function prepareNightlyJob(
     });
   }
   const kubectl = new Kubectl(kubernetes);
-  refuse({ shard: given.shard, parallel: given.parallel, resume: given.resume || undefined });
+  // A switch that is off counts as not set.
+  rejectIfSet({ shard: given.shard, parallel: given.parallel, resume: given.resume || undefined });
 
   const knownFailures = readKnownFailures(values.knownFailures);
   const manifest = await createManifest({ options, defaults, values, knownFailures }, context);
@@ -75,7 +76,7 @@ export async function prepareSwarmJob(
     context,
   );
 
-  refuse({ shrink, keep: keep || undefined });
+  rejectIfSet({ shrink, keep: keep || undefined });
   if (keepGoing === false) {
     throw new UsageError(
       'bad-option',
@@ -109,7 +110,7 @@ export function reusableManifestOf(job: PreparedJob): object {
 }
 
 /** Throws a UsageError if any of these options is set. */
-function refuse(options: Fields): void {
+function rejectIfSet(options: Fields): void {
   const name = Object.keys(options).find((key) => options[key] !== undefined);
   if (name !== undefined) {
     throw new UsageError('bad-option', `${flagOf(name)} does not apply with --shards`, { remedy: 'Omit it.' });

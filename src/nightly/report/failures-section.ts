@@ -25,28 +25,37 @@ export function failuresSection(context: PageContext): Content {
     return null;
   }
   const title = groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`;
+  const entries = groups.map((group, index) => failureEntry(group, `failure-${index + 1}`, context));
   return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title" class="small">${title}</h2>
-${groups.map((group, index) => failureEntry(group, `failure-${index + 1}`, context))}</section>`;
+${entries}</section>`;
 }
 
 function failureEntry(group: FailureGroup, id: string, context: PageContext): Html {
   const { title, cause, kind, kinds, sentence } = group;
   const kindDescription = describeAnomalyKind(kind);
   const others = kinds.filter((other) => other !== kind);
-  const newBadge = isNew(group, context) && html` <span class="new">new</span>`;
+  const newBadge = isNew(group, context) ? html` <span class="new">new</span>` : null;
+
+  // The cause may quote the sentence, without its full stop.
   const causeQuotesSentence = cause?.includes(sentence.slice(0, -1));
+
+  const symptom = !causeQuotesSentence ? html`<p>${sentence}</p>` : null;
+  const causeLine = cause !== null ? html`<p class="failure-cause"><b>Cause:</b> ${cause}</p>` : null;
+  const kindNote = kindDescription !== null ? html`<p class="note"><b>${kind}</b>: ${kindDescription}.</p>` : null;
+  const othersNote =
+    others.length > 0 ? html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>` : null;
 
   return html`<article class="failure" id="${id}">
 <h3>${title} <span class="rate">${formatFailedRuns(group)}</span>${newBadge}</h3>
-${!causeQuotesSentence && html`<p>${sentence}</p>`}
-${cause !== null && html`<p class="failure-cause"><b>Cause:</b> ${cause}</p>`}
+${symptom}
+${causeLine}
 ${reportButtons(group)}
 <details><summary>Commands, history and all reports</summary>
-${kindDescription !== null && html`<p class="note"><b>${kind}</b>: ${kindDescription}.</p>`}
+${kindNote}
 ${failureFacts(group, context)}
 ${nextCommands(group, id, context)}
 ${testsWithReports(group)}
-${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>`}</details></article>
+${othersNote}</details></article>
 `;
 }
 
@@ -74,19 +83,29 @@ function nextCommands({ runs: [example], lastGood, bug }: FailureGroup, id: stri
   // No commit has introduced a planted bug.
   const canBisect = isStored && goodCommit !== null && bug === null;
 
-  return html`${example !== undefined && command(`${id}-again`, 'Run it again', example.command)}
-${canShrink && command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(path)}`)}
-${canBisect && command(`${id}-bisect`, 'Find the commit that broke it', bisectCommand(path, goodCommit))}`;
+  const again = example !== undefined ? command(`${id}-again`, 'Run it again', example.command) : null;
+  const shrink = canShrink
+    ? command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(path)}`)
+    : null;
+  const bisect = canBisect
+    ? command(`${id}-bisect`, 'Find the commit that broke it', bisectCommand(path, goodCommit))
+    : null;
+  return html`${again}
+${shrink}
+${bisect}`;
 }
 
 function reportButtons({ runs: [example] }: FailureGroup): Html {
   const { folder = null, shrunk = null } = example ?? {};
-  return html`<p class="report-links">${shrunk !== null && reportButton(shrunk, 'Open the shrunk report')}
-${folder !== null && reportButton(folder, shrunk === null ? 'Open the report' : 'Original report')}</p>`;
+  const shrunkButton = shrunk !== null ? reportButton(shrunk, 'Open the shrunk report') : null;
+  const originalLabel = shrunk === null ? 'Open the report' : 'Original report';
+  const originalButton = folder !== null ? reportButton(folder, originalLabel) : null;
+  return html`<p class="report-links">${shrunkButton}
+${originalButton}</p>`;
 }
 
 function reportButton(folder: string, label: string): Html {
-  return html`<a href="${linkTo(`${folder}/${runFiles.report}`)}">${label}</a>`;
+  return html`<a href="${reportUrl(folder)}">${label}</a>`;
 }
 
 /** Reports how many nightly runs have had this failure since it was first seen. */
@@ -110,14 +129,19 @@ function bisectCommand(run: string, goodCommit: string): string {
 function testsWithReports({ tests, runs }: FailureGroup): Html {
   const items = tests.slice(0, maxListedTests).map((test) => {
     const links = runs
-      .filter((run) => run.test === test && run.folder !== null)
-      .map(
-        ({ folder, seed }) =>
-          html` <a class="nowrap" href="${linkTo(`${folder}/${runFiles.report}`)}">seed ${seed}</a>`,
+      .filter((run) => run.test === test)
+      .flatMap(({ folder, seed }) =>
+        folder === null ? [] : html` <a class="nowrap" href="${reportUrl(folder)}">seed ${seed}</a>`,
       );
-    return html`<li>${test}${links.length > 0 && html`: reports of${links}`}</li>`;
+    const reports = links.length > 0 ? html`: reports of${links}` : null;
+    return html`<li>${test}${reports}</li>`;
   });
   const rest = tests.length - items.length;
+  const restItem = rest > 0 ? html`<li>and ${plural(rest, 'more test')}</li>` : null;
   return html`<h4>Seen in</h4>
-<ul class="tests">${items}${rest > 0 && html`<li>and ${plural(rest, 'more test')}</li>`}</ul>`;
+<ul class="tests">${items}${restItem}</ul>`;
+}
+
+function reportUrl(folder: string): string {
+  return linkTo(`${folder}/${runFiles.report}`);
 }

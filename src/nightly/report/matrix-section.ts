@@ -8,6 +8,10 @@ import { formatRunCounts } from './format.ts';
 /** The maximum number of reports linked from one table cell. The worst verdicts come first. */
 const maxReportLinks = 10;
 
+const cellLegend =
+  'Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, ' +
+  'and ? 3 that 3 were inconclusive. It links to reports.';
+
 /**
  * Renders the test matrix, with one table per backend. A row is a system, workload and cluster
  * size, and a column is a nemesis. A table is collapsed if all of its runs were valid.
@@ -24,13 +28,14 @@ export function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): C
     .map(({ backend, title }) => ({ title, tests: tests.filter((test) => test.backend === backend) }))
     .filter((table) => table.tests.length > 0);
 
-  const legend =
-    !allValid(tests) &&
-    html`<p class="note">Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, and ? 3 that 3 were inconclusive. It links to reports.</p>`;
-  return html`<section id="matrix" aria-labelledby="matrix-title"><h2 id="matrix-title">${matrixTitle(tests.length)}</h2>
+  const legend = allValid(tests) ? null : html`<p class="note">${cellLegend}</p>`;
+  const heading = matrixTitle(tests.length);
+  const matrices = tables.map((table) => matrix(table.title, table.tests));
+  const skipped = notRun.length > 0 ? skippedTests(notRun) : null;
+  return html`<section id="matrix" aria-labelledby="matrix-title"><h2 id="matrix-title">${heading}</h2>
 ${legend}
-${tables.map((table) => matrix(table.title, table.tests))}
-${notRun.length > 0 && skippedTests(notRun)}</section>`;
+${matrices}
+${skipped}</section>`;
 }
 
 function matrixTitle(count: number): string {
@@ -41,9 +46,10 @@ function matrixTitle(count: number): string {
 }
 
 function skippedTests(names: readonly string[]): Html {
+  const items = names.map((name) => html`<li>${name}</li>`);
   return html`<details><summary><b>Not run</b>: ${plural(names.length, 'planned test')}</summary>
 <p class="note">The time budget ended before they started, or they belong to another shard.</p>
-<ul class="tests">${names.map((name) => html`<li>${name}</li>`)}</ul></details>`;
+<ul class="tests">${items}</ul></details>`;
 }
 
 function allValid(tests: readonly NightlyTest[]): boolean {
@@ -57,10 +63,14 @@ function matrix(title: string, tests: readonly NightlyTest[]): Html {
   const rows = [...new Set(tests.map(rowKey))].map((key) => tests.filter((test) => rowKey(test) === key));
 
   const headings = nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`);
-  return html`<details class="backend"${!allValid(tests) && html` open`}><summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${formatRunCounts(sumCounts(tests))}</summary>
+  const open = !allValid(tests) ? html` open` : null;
+  const runCounts = formatRunCounts(sumCounts(tests));
+  const body = rows.map((rowTests) => row(rowTests, nemeses));
+  const summary = html`<summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${runCounts}</summary>`;
+  return html`<details class="backend"${open}>${summary}
 <div class="scroll" role="group" aria-label="${title}" tabindex="0"><table class="matrix">
 <thead><tr><th scope="col">test</th>${headings}</tr></thead>
-<tbody>${rows.map((rowTests) => row(rowTests, nemeses))}</tbody></table></div></details>
+<tbody>${body}</tbody></table></div></details>
 `;
 }
 
@@ -80,8 +90,9 @@ function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[])
   });
 
   const size = nodes === null ? 'any number of nodes' : plural(nodes, 'node');
-  const plantedBug = bug !== null && `, planted bug ${bug}`;
-  return html`<tr><th scope="row"><b>${system}</b> ${workload ?? 'any workload'} <span class="note">${size}${plantedBug}</span></th>${cells}</tr>
+  const plantedBug = bug !== null ? `, planted bug ${bug}` : null;
+  const name = html`<b>${system}</b> ${workload ?? 'any workload'} <span class="note">${size}${plantedBug}</span>`;
+  return html`<tr><th scope="row">${name}</th>${cells}</tr>
 `;
 }
 
@@ -96,10 +107,11 @@ function cell(nemesis: string, counts: RunCounts, reports: readonly ReportLink[]
   const { verdict, text } = describeCell(counts);
   const [worst, ...others] = reports.toSorted((a, b) => verdictRank(a) - verdictRank(b)).slice(0, maxReportLinks);
   const label = worst === undefined ? html`<span>${text}</span>` : html`<a href="${linkTo(worst.path)}">${text}</a>`;
-  const unknownNote = checked > 0 && inconclusive > 0 && html` <span class="note">? ${inconclusive}</span>`;
+  const unknownNote = checked > 0 && inconclusive > 0 ? html` <span class="note">? ${inconclusive}</span>` : null;
   const toggle = html`<summary aria-label="${plural(others.length, 'more report')}">+${others.length}</summary>`;
+  const moreLinks = others.length > 0 ? html`<details class="more">${toggle}${others.map(reportLink)}</details>` : null;
   return html`<td class="${verdict}" data-label="${nemesis}">${label}${unknownNote}
-${others.length > 0 && html`<details class="more">${toggle}${others.map(reportLink)}</details>`}</td>`;
+${moreLinks}</td>`;
 }
 
 function describeCell({ valid, invalid, inconclusive }: RunCounts): { verdict: string; text: string } {

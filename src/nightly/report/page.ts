@@ -46,25 +46,27 @@ ${hasTrends && dataElement(trendsData(recentRuns))}`,
 function header(nightly: NightlyRecord): Html {
   const { valid, summary, startedAt, endedAt, commit, tests } = nightly;
   const durationMs = Date.parse(endedAt) - Date.parse(startedAt);
+  const commitFact = commit !== null ? fact('Commit', html`<code>${shortCommit(commit)}</code>`) : null;
+  const durationFact = Number.isFinite(durationMs) ? fact('Duration', formatDuration(durationMs * 1e6)) : null;
   return html`<header class="top ${verdictClass(valid)}">
 <p class="brand">raft-chaos · nightly run of ${dateOf(nightly)}</p>
 <h1>${verdictBadge(valid)} <span>${summary}</span></h1>
 <dl class="facts">
 ${fact('Started', formatTimestamp(startedAt))}
-${commit !== null && fact('Commit', html`<code>${shortCommit(commit)}</code>`)}
+${commitFact}
 ${fact('Runs', formatRunCounts(sumCounts(tests)))}
-${Number.isFinite(durationMs) && fact('Duration', formatDuration(durationMs * 1e6))}
+${durationFact}
 </dl>
 </header>`;
 }
 
 function aboutSection({ machines, versions, command }: NightlyRecord): Html {
-  const machineFacts = [...new Set(machines)].map((machine) => {
+  const machineFacts = [...new Set(machines)].map((machine): [string, string] => {
     const count = machines.filter((other) => other === machine).length;
     return [count === 1 ? 'machine' : plural(count, 'shard'), machine];
   });
-  const facts = [...machineFacts, ...Object.entries(versions), ['command', command]];
-  const entries = facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`);
+  const facts: [string, string][] = [...machineFacts, ...Object.entries(versions), ['command', command]];
+  const entries = facts.map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`);
   return html`<section aria-labelledby="about-title"><h2 id="about-title">About this nightly run</h2>
 <dl class="environment">${entries}</dl></section>`;
 }
@@ -81,13 +83,16 @@ function inconclusiveSection({ inconclusive }: NightlyRecord): Content {
   }
   const runs = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
   const rows = inconclusive.map(inconclusiveRow);
-  return html`<section id="inconclusive" aria-labelledby="inconclusive-title"><h2 id="inconclusive-title">Runs without a verdict</h2>
-<p>${plural(runs, 'run')} could not be checked. ${runs === 1 ? 'It counts' : 'They count'} neither as valid nor as failed.</p>
-<table class="stack inconclusive"><thead><tr><th class="num">runs</th><th>reason</th><th>tests</th></tr></thead><tbody>${rows}</tbody></table></section>`;
+  const theyCount = runs === 1 ? 'It counts' : 'They count';
+  const heading = html`<h2 id="inconclusive-title">Runs without a verdict</h2>`;
+  const tableHead = html`<thead><tr><th class="num">runs</th><th>reason</th><th>tests</th></tr></thead>`;
+  return html`<section id="inconclusive" aria-labelledby="inconclusive-title">${heading}
+<p>${plural(runs, 'run')} could not be checked. ${theyCount} neither as valid nor as failed.</p>
+<table class="stack inconclusive">${tableHead}<tbody>${rows}</tbody></table></section>`;
 }
 
 function inconclusiveRow({ code, sentence, remedy, runs, tests }: InconclusiveReason): Html {
-  const advice = remedy !== null && html`<br><b>${remedy}</b>`;
+  const advice = remedy !== null ? html`<br><b>${remedy}</b>` : null;
   const listed = tests.slice(0, maxTestsPerReason);
   if (tests.length > listed.length) {
     listed.push(`and ${plural(tests.length - listed.length, 'more test')}`);

@@ -14,33 +14,45 @@ import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
   const hasRecovery = nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null);
   const kinds = faultKinds(nightlyRuns);
-  const verdicts = chart(
-    'verdicts',
-    'Verdicts',
-    'the verdict of each nightly run, and how many of its runs failed or were inconclusive',
-    ['failed', 'inconclusive'],
-  );
-  const recovery =
-    hasRecovery &&
-    chart('recovery', 'Recovery', 'time from the last fault until each node served clients again', [
-      'median',
-      'longest',
-    ]);
+  const verdicts = chart({
+    id: 'verdicts',
+    title: 'Verdicts',
+    description: 'the verdict of each nightly run, and how many of its runs failed or were inconclusive',
+    series: ['failed', 'inconclusive'],
+  });
+  const recovery = chart({
+    id: 'recovery',
+    title: 'Recovery',
+    description: 'time from the last fault until each node served clients again',
+    series: ['median', 'longest'],
+  });
 
-  return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">The last ${formatCount(nightlyRuns.length)} nightly runs</h2>
+  const successRates = kinds.length > 0 ? successRateCharts(kinds, nightlyRuns) : null;
+  const title = html`The last ${formatCount(nightlyRuns.length)} nightly runs`;
+  return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">${title}</h2>
 <noscript><p class="note">The charts need JavaScript. The table below does not.</p></noscript>
 ${verdicts}
-${recovery}
-${kinds.length > 0 && successRateCharts(kinds, nightlyRuns)}
+${hasRecovery ? recovery : null}
+${successRates}
 <details class="others nightlies"><summary>Show as a table</summary>
 ${nightlyRunsTable(nightlyRuns.toReversed())}</details>
 </section>`;
 }
 
-function chart(id: string, title: string, description: string, series: readonly string[]): Html {
+interface TrendChart {
+  /** The id by which the page's script finds the canvas. */
+  readonly id: string;
+  readonly title: string;
+  readonly description: string;
+  readonly series: readonly string[];
+}
+
+function chart({ id, title, description, series }: TrendChart): Html {
   const legend = series.map((name) => html`<li class="${name}">${name}</li>`);
-  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p><ul class="legend static">${legend}</ul></figcaption>
-<div class="canvas"><canvas id="${id}" role="img" aria-label="${title}: ${description}. The values are in the table below."></canvas></div></figure>
+  const caption = html`<h3>${title}</h3><p>${description}</p><ul class="legend static">${legend}</ul>`;
+  const altText = html`${title}: ${description}. The values are in the table below.`;
+  return html`<figure><figcaption>${caption}</figcaption>
+<div class="canvas"><canvas id="${id}" role="img" aria-label="${altText}"></canvas></div></figure>
 `;
 }
 
@@ -53,11 +65,13 @@ function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastN
     const latest = rates.at(-1) ?? null;
     const knownRates = rates.filter((rate) => rate !== null);
     const description = `${kind}: from ${Math.min(...knownRates)} to ${Math.max(...knownRates)} % in these nightly runs`;
-    return html`<li><h4>${kind} <b>${latest === null ? '–' : `${latest} %`}</b></h4>
+    const latestRate = latest === null ? '–' : `${latest} %`;
+    return html`<li><h4>${kind} <b>${latestRate}</b></h4>
 <div class="canvas"><canvas id="kind-${index}" role="img" aria-label="${description}"></canvas></div></li>
 `;
   });
-  return html`<figure><figcaption><h3>Success during faults</h3><p>success rate of the operations that began during each kind of fault; the number is from the latest nightly run</p></figcaption>
+  const caption = html`success rate of the operations that began during each kind of fault; the number is from the latest nightly run`;
+  return html`<figure><figcaption><h3>Success during faults</h3><p>${caption}</p></figcaption>
 <ul class="kinds-of-faults">${charts}</ul></figure>
 `;
 }
@@ -70,23 +84,25 @@ export function nightlyRunsTable(
   nightlyRuns: readonly PastNightly[],
   reportUrlOf: (nightly: PastNightly) => string | null = () => null,
 ): Html {
-  const rows = nightlyRuns.map((nightly) => {
-    const { valid, counts, groups, recoveryMs } = nightly;
-    const recovery = recoveryMs === null ? '–' : formatDuration(recoveryMs.median * 1e6);
-    const failures = groups.map(
-      ({ fingerprint, failed, runs }) => `${fingerprint} (${failed} of ${plural(runs, 'run')})`,
-    );
-    const page = reportUrlOf(nightly);
-    const date = page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`;
-    const commit = nightly.commit !== null && shortCommit(nightly.commit);
-    return html`<tr><td class="nowrap">${date}</td><td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>
-<td class="code">${commit}</td><td>${formatRunCounts(counts)}</td><td class="num" data-label="median recovery">${recovery}</td>
-<td class="wide">${failures.join('; ')}</td></tr>
-`;
-  });
-
+  const rows = nightlyRuns.map((nightly) => tableRow(nightly, reportUrlOf(nightly)));
   return html`<table class="stack"><thead><tr><th>date</th><th>verdict</th><th>commit</th><th>runs</th><th class="num">median recovery</th><th>failures</th></tr></thead>
 <tbody>${rows}</tbody></table>`;
+}
+
+function tableRow(nightly: PastNightly, page: string | null): Html {
+  const { valid, counts, groups, recoveryMs } = nightly;
+  const recovery = recoveryMs === null ? '–' : formatDuration(recoveryMs.median * 1e6);
+  const failures = groups.map(
+    ({ fingerprint, failed, runs }) => `${fingerprint} (${failed} of ${plural(runs, 'run')})`,
+  );
+  const date = page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`;
+  const commit = nightly.commit !== null ? shortCommit(nightly.commit) : null;
+  const verdictCell = html`<td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>`;
+  const recoveryCell = html`<td class="num" data-label="median recovery">${recovery}</td>`;
+  return html`<tr><td class="nowrap">${date}</td>${verdictCell}
+<td class="code">${commit}</td><td>${formatRunCounts(counts)}</td>${recoveryCell}
+<td class="wide">${failures.join('; ')}</td></tr>
+`;
 }
 
 /** The data from which the page's script (browser/nightly) draws the charts. */

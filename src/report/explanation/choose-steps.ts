@@ -35,7 +35,8 @@ export function chooseSteps(
   // The cause is always kept.
   const cause = findCause(candidates, focus) ?? (noReturn === undefined ? null : decisiveStep(candidates, noReturn));
   const rank = (step: ExplanationStep): number => (step === cause ? 0 : step.priority);
-  const chosen = new Set(candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs).slice(0, maxSteps));
+  const bestFirst = candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs);
+  const chosen = new Set(bestFirst.slice(0, maxSteps));
   const steps = candidates.filter((step) => chosen.has(step));
 
   const messages = countMessages(inRange) - countMessages(steps);
@@ -43,23 +44,29 @@ export function chooseSteps(
 }
 
 /**
- * Returns the step that caused the anomaly: for a crash, the crash or the data loss that its
- * process ran into, and otherwise the first step that a correct system would not take, since later
- * ones tend to follow from it. A crash, or a wrong response to an operation that the anomaly does
- * not cite, proves nothing about another anomaly.
+ * Returns the step that caused the anomaly. That is usually the first one that a correct system
+ * would not take, since later ones tend to follow from it.
  */
 function findCause(steps: readonly ExplanationStep[], { anomaly, cited }: AnomalyFocus): ExplanationStep | undefined {
-  const violations = steps.filter(({ isViolation }) => isViolation);
   if (anomaly.kind === 'node-crash') {
-    const nodeSteps = steps.filter(({ nodes }) => nodes.includes(anomaly.nodes?.[0] ?? ''));
-    const crash = nodeSteps.findLastIndex(({ kind, isViolation }) => kind === 'crash' && isViolation);
-    const previousCrash = nodeSteps.findLastIndex(({ kind }, index) => kind === 'crash' && index < crash);
-    const processSteps = nodeSteps.slice(previousCrash + 1, crash + 1);
-    return processSteps.find(({ isDataLoss }) => isDataLoss) ?? nodeSteps[crash];
+    const crashedNode = anomaly.nodes?.[0];
+    return crashedNode === undefined ? undefined : findCrashCause(steps, crashedNode);
   }
-  return violations.find(
-    ({ kind, operation }) => kind !== 'crash' && (operation === undefined || cited.has(operation)),
-  );
+
+  // A crash, or a wrong response to an operation that the anomaly does not cite, says nothing about
+  // it.
+  const violations = steps.filter(({ isViolation, kind }) => isViolation && kind !== 'crash');
+  return violations.find(({ operation }) => operation === undefined || cited.has(operation));
+}
+
+/** Returns the data loss that the crashed process ran into, or else the crash itself. */
+function findCrashCause(steps: readonly ExplanationStep[], node: string): ExplanationStep | undefined {
+  const nodeSteps = steps.filter(({ nodes }) => nodes.includes(node));
+  const crashIndex = nodeSteps.findLastIndex(({ kind, isViolation }) => kind === 'crash' && isViolation);
+  // The process has run since the node's previous crash, or since the beginning if there was none.
+  const startIndex = nodeSteps.findLastIndex(({ kind }, index) => kind === 'crash' && index < crashIndex) + 1;
+  const processSteps = nodeSteps.slice(startIndex, crashIndex + 1);
+  return processSteps.find(({ isDataLoss }) => isDataLoss) ?? nodeSteps[crashIndex];
 }
 
 function countMessages(steps: readonly ExplanationStep[]): number {

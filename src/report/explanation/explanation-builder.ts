@@ -1,3 +1,10 @@
+// Turns the events of a run into steps, the rows of its sequence diagram. This file describes what
+// the history records: faults, crashes, roles and client operations. The system's own
+// `TraceExplainer` describes what the nodes traced, such as messages.
+//
+// There are usually more steps than fit, so each has a priority, of which 1 is the most important.
+// choose-steps.ts selects by it.
+
 import { truncateText } from '../../base/format.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
@@ -15,6 +22,8 @@ import { maxValueLength, requestStep, responseStep } from './operations.ts';
  * often the cause.
  */
 const messagesBeforeCrash = 3;
+/** A message counts as the trigger of a violation if it arrived less than this long before. */
+const triggerWindowNs = 1e6;
 /** The diagram draws the start of these faults as a crash, and their end as a restart. */
 const stoppingFaults = ['kill', 'power', 'delete-pod'];
 
@@ -72,9 +81,10 @@ export class ExplanationBuilder {
     const externalCause = externalCauses[cause];
     const nodeReason = cause === 'itself' ? lastOutputLine(output) : 'it exceeded the memory limit of its container';
     const reason = externalCause ?? nodeReason;
-    const description = `${node} crashes${reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`}`;
-    this.#emphasizeMessages(node, messagesBeforeCrash, Number.NEGATIVE_INFINITY);
+    const detail = reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`;
+    this.#emphasizeMessages(node, { count: messagesBeforeCrash, sinceNs: Number.NEGATIVE_INFINITY });
 
+    // A crash is the node's own fault, unless something outside it was the cause.
     const isViolation = externalCause === null;
     const { anomaly, untilNs } = this.#focus;
     const isExplainedCrash = timeNs === untilNs && anomaly.nodes?.[0] === node;
@@ -83,7 +93,7 @@ export class ExplanationBuilder {
       timeNs,
       kind: 'crash',
       nodes: [node],
-      text: description,
+      text: `${node} crashes${detail}`,
       priority: 1,
       isCited: true,
       isViolation,
@@ -97,7 +107,8 @@ export class ExplanationBuilder {
    * restarted.
    */
   addSignOfLife(node: string, timeNs: number): void {
-    if (timeNs <= (this.#crashedNs.get(node) ?? Number.POSITIVE_INFINITY)) {
+    const crashedNs = this.#crashedNs.get(node);
+    if (crashedNs === undefined || timeNs <= crashedNs) {
       return;
     }
     this.#addStep({
@@ -141,7 +152,8 @@ export class ExplanationBuilder {
     const step = responseStep(answered, this.#focus.anomaly);
     this.#nowNs = Math.max(this.#nowNs, step.timeNs);
 
-    const isOk = pair.completion?.type === 'ok';
+    // The conflict is a clause that continues the step's text. It is empty if there is none.
+    const isOk = completion?.type === 'ok';
     const conflict = isOk ? this.#traces?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
     this.#addStep({ ...step, text: step.text + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
   }
@@ -170,6 +182,7 @@ export class ExplanationBuilder {
    * their end, so that a missing message may yet arrive.
    */
   finish({ isComplete = true } = {}): readonly ExplanationStep[] {
+    // Finishing the traces adds the steps for messages that have not arrived.
     const firstOutstanding = this.#steps.length;
     this.#traces?.finish(this.#nowNs);
     const caveat = isComplete ? '' : `, unless it arrived after ${formatTime(this.#nowNs)}`;
@@ -184,12 +197,15 @@ export class ExplanationBuilder {
    * Describes the read that the checker proved stale, with its node's role and faults. Returns an
    * empty string for any other operation.
    */
-  #describeStaleRead(pair: Pair, { nodes: [node = ''] }: ExplanationStep): string {
+  #describeStaleRead(pair: Pair, response: ExplanationStep): string {
     const { kind, details } = this.#focus.anomaly;
-    if (kind !== 'stale-read' || !indicesOf(pair).some((index) => index === details?.['unplaced'])) {
+    // `unplaced` is the operation for which the checker found no place in any valid order.
+    const isUnplaced = indicesOf(pair).some((index) => index === details?.['unplaced']);
+    if (kind !== 'stale-read' || !isUnplaced) {
       return '';
     }
 
+    const [node = ''] = response.nodes;
     const clauses = [', although that value had been replaced'];
     const role = this.#roles.get(node) ?? 'silent';
     if (role !== 'silent') {
@@ -231,8 +247,8 @@ export class ExplanationBuilder {
     if (from !== undefined) {
       this.addSignOfLife(from, sentNs);
     }
-    if (kind === 'event' && isViolation === true) {
-      this.#emphasizeMessages(nodes[0] ?? '', 1, timeNs - 1e6);
+    if (kind === 'event' && isViolation === true && nodes[0] !== undefined) {
+      this.#emphasizeMessages(nodes[0], { count: 1, sinceNs: timeNs - triggerWindowNs });
     }
     this.#steps.push(step);
   }
@@ -241,7 +257,7 @@ export class ExplanationBuilder {
    * Ensures that the explanation shows the last `count` messages that a node received after
    * `sinceNs`.
    */
-  #emphasizeMessages(node: string, count: number, sinceNs: number): void {
+  #emphasizeMessages(node: string, { count, sinceNs }: { count: number; sinceNs: number }): void {
     let remaining = count;
     for (let index = this.#steps.length - 1; index >= 0 && remaining > 0; index--) {
       const step = this.#steps[index];

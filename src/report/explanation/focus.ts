@@ -54,11 +54,7 @@ export function chooseFocus(
  * operations as closely as an explanation would.
  */
 export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly Pair[]): AnomalyFocus {
-  const sampled = new Set(
-    findings.flatMap(({ operations }) =>
-      operations.filter((_, at) => at % Math.ceil(operations.length / maxSampled) === 0),
-    ),
-  );
+  const sampled = new Set(findings.flatMap(({ operations }) => sampleEvenly(operations)));
   const operations = allPairs.filter(
     (pair) => pair.invocation.process !== 'nemesis' && indicesOf(pair).some((index) => sampled.has(index)),
   );
@@ -69,6 +65,11 @@ export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly P
   return { anomaly, fromNs: 0, untilNs: Number.POSITIVE_INFINITY, rule: null, operations, cited };
 }
 
+function sampleEvenly(indices: readonly number[]): number[] {
+  const stride = Math.ceil(indices.length / maxSampled);
+  return indices.filter((_, position) => position % stride === 0);
+}
+
 /**
  * Returns the most recent writes to an anomaly's key that the anomaly does not cite itself. They
  * show where the values in its reads came from. If the anomaly already cites writes, another write
@@ -77,22 +78,19 @@ export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly P
 function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: readonly Pair[]): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
   const writes = cited.filter(({ invocation }) => !isRead(invocation));
+  const citesWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
   // Without keys, only its value relates a write to a read.
-  const needsValue = key === undefined || writes.length > 1 || writes[0]?.invocation.key !== undefined;
+  const needsValue = key === undefined || citesWrites;
   const valuesRead = new Set(
     cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),
   );
 
   const untilNs = Math.max(...cited.map(({ invocation, completion }) => (completion ?? invocation).time ?? 0));
-  const related = allPairs.filter(
-    (pair) =>
-      !cited.includes(pair) &&
-      pair.invocation.process !== 'nemesis' &&
-      keysWritten(pair.invocation).includes(key) &&
-      (!needsValue || valuesRead.has(writtenValue(pair.invocation))) &&
-      pair.completion?.type !== 'fail' &&
-      (pair.invocation.time ?? 0) <= untilNs,
-  );
+  const earlierWrites = allPairs
+    .filter(({ invocation }) => invocation.process !== 'nemesis' && keysWritten(invocation).includes(key))
+    .filter(({ invocation, completion }) => completion?.type !== 'fail' && (invocation.time ?? 0) <= untilNs);
+  const uncited = earlierWrites.filter((pair) => !cited.includes(pair));
+  const related = needsValue ? uncited.filter(({ invocation }) => valuesRead.has(writtenValue(invocation))) : uncited;
   return related.slice(-maxRelatedWrites);
 }
 

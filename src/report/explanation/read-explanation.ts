@@ -40,6 +40,7 @@ export async function readDiagram(
   { usesTraces = true } = {},
 ): Promise<Pick<ReportInput, 'explanations' | 'runSteps'>> {
   const { test, results, operations } = run;
+  // There are traces only if the system can interpret them, and some node has written one.
   const observer = usesTraces ? traceObserverOf(test.options, run.observer) : undefined;
   const merged = observer && new MergedTraces(traceFilesIn(folder), test, observer);
   const traces = merged?.nodes.length ? merged : undefined;
@@ -50,18 +51,23 @@ export async function readDiagram(
   const events = runEvents(run, pairs).concat(tracesRoles ? [] : roleEvents(run));
   const isExact = test.options.backend === 'sim';
   const createFeed = (focus: AnomalyFocus): ViewFeed => {
-    const builder = new ExplanationBuilder(
-      focus,
-      (add) => traces && observer?.explain(focus, machinesOf(test.options), isExact, add, test.options.system.options),
-    );
+    const builder = new ExplanationBuilder(focus, (addStep) => {
+      if (traces === undefined) {
+        return undefined;
+      }
+      return observer?.explain(focus, machinesOf(test.options), isExact, addStep, test.options.system.options);
+    });
     return new ViewFeed(focus, builder, events, isExact ? 0 : maxClockSkewNs);
   };
 
   const findings = results.findings.slice(0, maxExplanations);
-  const examples = findings.flatMap(({ anomalies: [index = -1] }) => results.anomalies[index] ?? []);
+  const exampleIndices = findings.flatMap(({ anomalies }) => anomalies.slice(0, 1));
+  const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
   const explained = examples.map((anomaly) => createFeed(chooseFocus(anomaly, operations, pairs)));
   const wholeRun = createFeed(wholeRunFocus(results.findings, pairs));
   const sampler = new StepSampler(run, wholeRun.focus);
+
+  // How far the traces were read: 0 if there are none, and null if to their end.
   const tracedUntilNs = traces === undefined ? 0 : await feedTraces(traces, explained, wholeRun, sampler);
   const isComplete = traces === undefined || tracedUntilNs === null;
 
@@ -71,7 +77,9 @@ export async function readDiagram(
   const explanations = explained.map((feed, index) =>
     chooseSteps(feed.finish({ isComplete }), feed.focus, index === 0 ? test.noReturn : undefined),
   );
-  const sample = sampler.finish(Buffer.byteLength(JSON.stringify(explanations)));
+  // The whole run gets the room in the page that the explanations leave.
+  const explanationBytes = Buffer.byteLength(JSON.stringify(explanations));
+  const sample = sampler.finish(explanationBytes);
   return {
     explanations,
     runSteps: { ...sample, tracesRoles, tracedUntilNs },
@@ -86,6 +94,7 @@ async function feedTraces(
   sampler: StepSampler,
 ): Promise<number | null> {
   const feeds = [...explained, wholeRun];
+  // Without anomalies, this is before the start of the run, so every line counts as extra.
   const lastAnomalyNs = Math.max(-1, ...explained.map(({ focus }) => focus.untilNs));
   let extraLines = 0;
   for (let count = 1; ; count++) {
@@ -138,10 +147,15 @@ class ViewFeed {
   }
 
   addTraceEvent(timeNs: number, event: TracedEvent): void {
-    while ((this.#pending.at(-1)?.timeNs ?? timeNs) + this.#delayNs < timeNs) {
+    while (this.#hasEventDueBefore(timeNs)) {
       this.#pending.pop()?.apply(this.builder);
     }
     this.builder.addTraceEvent(timeNs, event);
+  }
+
+  #hasEventDueBefore(timeNs: number): boolean {
+    const next = this.#pending.at(-1);
+    return next !== undefined && next.timeNs + this.#delayNs < timeNs;
   }
 
   finish(traces: { readonly isComplete: boolean }): readonly ExplanationStep[] {
@@ -176,10 +190,11 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
   // A restart is not recorded, but the node's next successful response proves it.
   for (const { time = 0, value } of eventsOf(operations, 'node-crash')) {
     add(time, (builder) => builder.addCrash(value, time));
-    const servedNs = pairs.find(
+    const firstServed = pairs.find(
       ({ invocation, completion }) =>
         invocation.node === value.node && (invocation.time ?? 0) > time && completion?.type === 'ok',
-    )?.completion?.time;
+    );
+    const servedNs = firstServed?.completion?.time;
     if (servedNs !== undefined) {
       add(servedNs, (builder) => builder.addSignOfLife(value.node, servedNs));
     }

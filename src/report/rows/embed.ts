@@ -14,6 +14,7 @@ import type { PanelData, Row } from './row.ts';
  */
 export interface RowSource {
   readonly noun: string;
+  /** In seconds. Null for a row without a time. */
   readonly times: readonly (number | null)[];
   readonly rowAt: (position: number) => Row;
   /** The positions that are always embedded, with the widest windows around them. */
@@ -61,6 +62,7 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
     if (excess <= 1 || count === minCount) {
       return { packed, count };
     }
+    // Aim a little low, to need fewer attempts.
     count = Math.max(minCount, Math.floor((count * 0.95) / excess));
   }
 }
@@ -73,7 +75,8 @@ export function positionAt(times: RowSource['times'], time: number): number {
   let high = times.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((times[middle] ?? time) < time) {
+    const middleTime = times[middle];
+    if (middleTime != null && middleTime < time) {
       low = middle + 1;
     } else {
       high = middle;
@@ -82,7 +85,10 @@ export function positionAt(times: RowSource['times'], time: number): number {
   return low;
 }
 
-/** Returns a function that measures how far a value is from the nearest target. */
+/**
+ * Returns a function that measures how far a value is from the nearest target: infinitely far if
+ * there is none.
+ */
 export function distanceFrom(targets: readonly number[]): (value: number) => number {
   const sorted = targets.toSorted((a, b) => a - b);
   return (value) => {
@@ -126,8 +132,9 @@ function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>,
   const rows: Row[] = [];
   let nextNote = 0;
   for (let position = 0; position < times.length; position++) {
+    // Add the notes that precede this row. All of them precede a row without a time.
     const time = times[position] ?? null;
-    while (nextNote < notes.length && notes[nextNote]!.time <= (time ?? Number.MAX_VALUE)) {
+    while (nextNote < notes.length && (time === null || notes[nextNote]!.time <= time)) {
       rows.push(notes[nextNote]!);
       nextNote++;
     }

@@ -1,5 +1,7 @@
 // The Operations and Logs panels. This file renders their frames and embeds their rows as data
 // (embed.ts). The page's script filters and draws the rows (browser/report/rows.ts).
+//
+// An *index* refers to the history, and a *position* to the rows of a panel.
 
 import { stripVTControlCharacters } from 'node:util';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
@@ -19,13 +21,16 @@ import type { Row } from './row.ts';
 /** The most characters shown of a value or a line, and of a name such as a key. */
 const maxTextLength = 2000;
 const maxNameLength = 80;
+const shortRunNs = 120e9;
 
 /**
  * The bytes that each panel may add to the page. With them, the report of a short run stays below
  * 1.5 MB, and any report below 5 MB.
  */
 function budgets({ operations }: AnalyzedHistory): { readonly operations: number; readonly logs: number } {
-  const scale = (operations.at(-1)?.time ?? Number.POSITIVE_INFINITY) < 120e9 ? 1 : 4;
+  const endNs = operations.at(-1)?.time;
+  const isShortRun = endNs !== undefined && endNs < shortRunNs;
+  const scale = isShortRun ? 1 : 4;
   return { operations: 270_000 * scale, logs: 150_000 * scale };
 }
 
@@ -37,14 +42,13 @@ export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const { faults } = history.results;
   const pairs = clientOperations(history.operations);
   const labels = operationLabels(history.results);
-  const positionsOf = (indices: { has(index: number): boolean }): number[] =>
-    pairs.flatMap((pair, position) => (indicesOf(pair).some((index) => indices.has(index)) ? position : []));
+
   const source: RowSource = {
     noun: 'operation',
     times: pairs.map(({ invocation }) => seconds(invocation.time)),
     rowAt: (position) => operationRow(pairs[position]!, labels),
-    cited: positionsOf(new Set(citedIndices(history.results))),
-    notable: positionsOf(labels),
+    cited: operationPositions(pairs, new Set(citedIndices(history.results))),
+    notable: operationPositions(pairs, new Set(labels.keys())),
     faults,
     maxBytes: budgets(history).operations,
   };
@@ -53,6 +57,14 @@ export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const filters = ['node', 'client', 'key', 'f', 'outcome', 'anomaly'];
   const headings = { text: 'request and result', number: 'operation' };
   return panel({ id: 'operations', title: 'Operations', columns, headings, filters, file, notes: [] }, source);
+}
+
+/** The positions of the operations whose invocation or completion is among `indices`. */
+function operationPositions(pairs: readonly ClientOperation[], indices: ReadonlySet<number>): number[] {
+  return pairs.flatMap((pair, position) => {
+    const isIncluded = indicesOf(pair).some((index) => indices.has(index));
+    return isIncluded ? [position] : [];
+  });
 }
 
 /** The contents of the `anomaly` column, by history index: kinds of findings, and ids like `A1`. */
@@ -107,6 +119,7 @@ export function logsPanel(input: ReportInput): Html {
   const { lines, problems } = input.output;
   const { findings, faults } = input.results;
   const times = lines.map(({ time }) => time);
+  // Finds the lines that were printed at the times of these operations.
   const positionsOf = (indices: readonly number[]): number[] =>
     indices.map((index) => positionAt(times, seconds(input.operations[index]?.time) ?? 0));
   const labels = logLabels(input.results, lines);
@@ -184,26 +197,31 @@ ${content}${notes.map((note) => html`<p class="note">${note}</p>`)}</section>`;
 
 function list({ id, title, columns, headings, filters, file }: PanelLayout, source: RowSource): Html {
   const { packed, count } = embedRows(source);
-  const total = source.times.length;
-  const omitted =
-    count < total &&
-    html`<p class="note omitted">This page has ${formatCount(count)} of ${plural(total, source.noun)}: those nearest to anomalies, faults, and the start and end of the run.
-The other ${formatCount(total - count)} are not searched here. The list marks each gap; all are in ${file}.</p>`;
+  const omitted = count < source.times.length ? omissionNote(source, count, file) : null;
+  const searchBox = html`<input type="search" name="search" aria-label="Search ${id}" placeholder="Search">`;
   const headerCells = columns.map((column) => html`<th data-column="${column}">${headings[column] ?? column}</th>`);
 
   return html`<noscript><p class="note">This list needs JavaScript. Its data is in ${file}.</p></noscript>
-<form aria-label="Filter ${id}"><input type="search" name="search" aria-label="Search ${id}" placeholder="Search">${filters.map(filter)}</form>
+<form aria-label="Filter ${id}">${searchBox}${filters.map(filterControl)}</form>
 <p class="note count"><output></output> <button type="button" hidden>Show all</button></p>
 <div class="list" role="group" aria-label="${title}; the arrow keys move the time cursor" tabindex="0"><table>
 <thead><tr>${headerCells}</tr></thead><tbody></tbody></table></div>
 ${omitted}<script type="application/json" id="${id}-data">${scriptJson(packed)}</script>`;
 }
 
+function omissionNote({ times, noun }: RowSource, embeddedCount: number, file: string): Html {
+  const share = `${formatCount(embeddedCount)} of ${plural(times.length, noun)}`;
+  const selection = 'those nearest to anomalies, faults, and the start and end of the run';
+  const omitted = formatCount(times.length - embeddedCount);
+  return html`<p class="note omitted">This page has ${share}: ${selection}.
+The other ${omitted} are not searched here. The list marks each gap; all are in ${file}.</p>`;
+}
+
 /**
  * Clients and keys are typed, because there can be thousands. The script fills in the choices of
  * the other filters.
  */
-function filter(name: string): Content {
+function filterControl(name: string): Content {
   const isTyped = name === 'client' || name === 'key';
   const control = isTyped
     ? html`<input name="${name}" placeholder="any">`

@@ -10,7 +10,14 @@ import { formatTime, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import { clientLanes } from '../timeline/client-lanes.ts';
-import { anomalyId, anomalyLink, listedAnomalies, momentLink, type Timeline } from '../timeline/timeline.ts';
+import {
+  type AnomalyMark,
+  anomalyId,
+  anomalyLink,
+  listedAnomalies,
+  momentLink,
+  type Timeline,
+} from '../timeline/timeline.ts';
 import type { TwoLeaders } from '../timeline/two-leaders.ts';
 import { citedOperations, indexPairs, type PairLookup } from './cited-operations.ts';
 import { cycleDiagram } from './cycle-diagram.ts';
@@ -43,13 +50,17 @@ export function findingsSection(
     const [first, ...others] = listed[index] ?? [];
     const cause = explanations[index]?.cause ?? null;
     const heading = html`<h2>${finding.title}</h2> <span class="note">${describeAnomalyKind(finding.kind)}</span>`;
-    return html`<details class="finding" data-kind="${finding.kind}"${index === 0 && html` open`}><summary>${heading}</summary>
-${first !== undefined && example(finding, first, cause, context)}${moreExamples(finding, others, context)}</details>`;
+    const open = index === 0 ? html` open` : null;
+    const best = first !== undefined ? example(finding, first, cause, context) : null;
+    const more = moreExamples(finding, others, context);
+    return html`<details class="finding" data-kind="${finding.kind}"${open}><summary>${heading}</summary>
+${best}${more}</details>`;
   });
 
   const rest = results.findings.length - entries.length;
+  const restNote = rest > 0 ? html`<p class="note">And ${plural(rest, 'more finding')}: see results.json.</p>` : null;
   return html`<section id="findings" aria-label="Findings">${entries}
-${rest > 0 && html`<p class="note">And ${plural(rest, 'more finding')}: see results.json.</p>`}</section>`;
+${restNote}</section>`;
 }
 
 /**
@@ -65,33 +76,67 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
   const mark = context.timeline.marks.find((candidate) => candidate.id === id);
   const atNs = cause?.timeNs ?? mark?.atNs;
 
-  // The anomaly's sentence is left out if the title, the cause or the cycle already says the same.
-  const isRepeated =
-    [finding.title, cause?.text].some((text) => text?.includes(anomaly.sentence.replace(/\.$/, ''))) ||
-    (cause === null && cycleDiagram(anomaly, context.pairOf) !== null);
-  const showsAnomaly = !isRepeated || (cause === null && mark !== undefined);
-  const seen = html`${!isRepeated && anomaly.sentence} ${timeLink(id, context)}`;
-
-  const leaders = context.twoLeaders.find(({ fromNs, toNs }) => atNs !== undefined && fromNs <= atNs && atNs <= toNs);
+  const moment = atNs === undefined ? null : html` data-moment="${momentLink(atNs, id)}"`;
+  const causeLine = cause === null ? null : html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`;
   const evidence = proof(anomaly, id, context.pairOf);
-  const moment = atNs !== undefined && html` data-moment="${momentLink(atNs, id)}"`;
-  const heading = finding.count > 1 ? 'Example' : 'Anomaly';
-  const faultsLine =
-    atNs !== undefined &&
-    context.timeline.bands.length > 0 &&
-    html`<dt>Faults</dt><dd>${faultsAt(atNs, mark?.lastNs ?? atNs, finding, context.timeline)}</dd>`;
+  const shownEvidence = cause === null ? evidence : folded('Proof', evidence);
+  const subject = { finding, anomaly, id, cause, mark, atNs };
 
   return html`<div id="${id}"${moment}><dl class="lines">
-${cause !== null && html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`}
-${showsAnomaly && html`<dt>${heading}</dt><dd>${seen}</dd>`}
-${faultsLine}
-${leaders !== undefined && html`<dt>Leaders</dt><dd>${leaders.sentence}</dd>`}</dl>
-${cause === null ? evidence : html`<details class="cited"><summary>Proof</summary>${evidence}</details>`}</div>`;
+${causeLine}
+${anomalyLine(subject, context)}
+${faultsLine(subject, context)}
+${leadersLine(subject, context)}</dl>
+${shownEvidence}</div>`;
+}
+
+/** The anomaly by which a finding is explained. */
+interface Example {
+  readonly finding: Finding;
+  readonly anomaly: Anomaly;
+  readonly id: string;
+  readonly cause: ExplanationStep | null;
+  /** Undefined if the anomaly's operations have no times. */
+  readonly mark: AnomalyMark | undefined;
+  /** The time of the cause, or else of the mark. */
+  readonly atNs: number | undefined;
+}
+
+/**
+ * The anomaly's sentence is left out if the title, the cause or the cycle already says the same.
+ */
+function anomalyLine({ finding, anomaly, id, cause, mark }: Example, context: AnomalyContext): Content {
+  const statement = anomaly.sentence.replace(/\.$/, '');
+  const isQuoted = finding.title.includes(statement) || cause?.text.includes(statement);
+  const isRepeated = isQuoted || (cause === null && cycleDiagram(anomaly, context.pairOf) !== null);
+  // Without a cause, only this line links to the anomaly's time.
+  const needsLink = cause === null && mark !== undefined;
+  if (isRepeated && !needsLink) {
+    return null;
+  }
+
+  const heading = finding.count > 1 ? 'Example' : 'Anomaly';
+  const sentence = isRepeated ? null : anomaly.sentence;
+  return html`<dt>${heading}</dt><dd>${sentence} ${timeLink(id, context)}</dd>`;
+}
+
+function faultsLine({ finding, mark, atNs }: Example, { timeline }: AnomalyContext): Content {
+  if (atNs === undefined || timeline.bands.length === 0) {
+    return null;
+  }
+  const untilNs = mark?.lastNs ?? atNs;
+  return html`<dt>Faults</dt><dd>${faultsAt(atNs, untilNs, finding, timeline)}</dd>`;
+}
+
+function leadersLine({ atNs }: Example, { twoLeaders }: AnomalyContext): Content {
+  const overlap = twoLeaders.find(({ fromNs, toNs }) => atNs !== undefined && fromNs <= atNs && atNs <= toNs);
+  return overlap === undefined ? null : html`<dt>Leaders</dt><dd>${overlap.sentence}</dd>`;
 }
 
 function describeCause({ text, source, timeNs }: ExplanationStep, id: string): Html {
-  const sourceLine = source !== undefined && html`<code class="source">${source}</code>`;
-  return html`<b>${text}</b> <a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>${sourceLine}`;
+  const sourceLine = source !== undefined ? html`<code class="source">${source}</code>` : null;
+  const link = html`<a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>`;
+  return html`<b>${text}</b> ${link}${sourceLine}`;
 }
 
 function timeLink(id: string, { timeline }: AnomalyContext): Content {
@@ -110,8 +155,10 @@ function moreExamples(finding: Finding, indices: readonly number[], context: Ano
       return [];
     }
     const id = anomalyId(index);
-    return html`<details class="anomaly" data-kind="${anomaly.kind}" id="${id}"><summary><span class="id">${id}</span> <b class="kind">${anomaly.kind}</b> ${anomaly.sentence}</summary>
-<p>${timeLink(id, context)} <span class="note">${describeAnomalyKind(anomaly.kind)}</span></p>${proof(anomaly, id, context.pairOf)}</details>`;
+    const summary = html`<summary><span class="id">${id}</span> <b class="kind">${anomaly.kind}</b> ${anomaly.sentence}</summary>`;
+    const kindNote = html`<span class="note">${describeAnomalyKind(anomaly.kind)}</span>`;
+    return html`<details class="anomaly" data-kind="${anomaly.kind}" id="${id}">${summary}
+<p>${timeLink(id, context)} ${kindNote}</p>${proof(anomaly, id, context.pairOf)}</details>`;
   });
 
   const rest = finding.anomalies.length - 1 - entries.length;
@@ -119,17 +166,25 @@ function moreExamples(finding: Finding, indices: readonly number[], context: Ano
   if (entries.length === 0) {
     return null;
   }
-  return html`<details class="cited"><summary>More examples${related !== null && `, and related anomalies: ${related}`}</summary>${entries}
-${rest > 0 && html`<p class="note">And ${plural(rest, 'further anomaly', 'further anomalies')}: see results.json.</p>`}</details>`;
+  const relatedNote = related !== null ? `, and related anomalies: ${related}` : null;
+  const restNote =
+    rest > 0
+      ? html`<p class="note">And ${plural(rest, 'further anomaly', 'further anomalies')}: see results.json.</p>`
+      : null;
+  return html`<details class="cited"><summary>More examples${relatedNote}</summary>${entries}
+${restNote}</details>`;
 }
+
+const detailsInDiagram: readonly string[] = ['transactions', 'edges', 'order'];
 
 /** Renders a diagram of the contradiction, and the operations that prove it. */
 function proof(anomaly: Anomaly, id: string, pairOf: PairLookup): Html {
   const diagram = clientLanes(anomaly, pairOf) ?? cycleDiagram(anomaly, pairOf);
   const cited = citedOperations(anomaly, id, pairOf);
   const rawDetails = details(anomaly, diagram === null ? [] : detailsInDiagram);
+  const foldedOperations = diagram !== null ? folded('Cited operations', cited) : null;
   return html`${diagram ?? cited}
-${diagram !== null && html`<details class="cited"><summary>Cited operations</summary>${cited}</details>`}${rawDetails}`;
+${foldedOperations}${rawDetails}`;
 }
 
 /**
@@ -142,7 +197,9 @@ function details({ details: facts = {} }: Anomaly, alreadyShown: readonly string
     return null;
   }
   const entries = extra.map(([name, value]) => html`<div><dt>${name}</dt><dd>${previewValue(value, 2000)}</dd></div>`);
-  return html`<details class="cited"><summary>Raw details</summary><dl class="facts code">${entries}</dl></details>`;
+  return folded('Raw details', html`<dl class="facts code">${entries}</dl>`);
 }
 
-const detailsInDiagram: readonly string[] = ['transactions', 'edges', 'order'];
+function folded(summary: string, content: Content): Html {
+  return html`<details class="cited"><summary>${summary}</summary>${content}</details>`;
+}

@@ -41,13 +41,15 @@ export function chartsSection(
   const perInterval = scatter.total / data.throughput.ok.length;
   const intervals = `in intervals of ${formatDuration(timeline.bucketNs)}`;
   const throughputChart =
-    perInterval >= minPerInterval.throughput &&
-    chart('throughput', 'Throughput', `completions per second, ${intervals}`, outcomes);
+    perInterval >= minPerInterval.throughput
+      ? chart('throughput', 'Throughput', `completions per second, ${intervals}`, outcomes)
+      : null;
   const latencyChart =
     scatter.total === 0 ? noChartsNote : chart('latency', 'Latency per operation', sampleNote(scatter), outcomes);
   const quantilesChart =
-    perInterval >= minPerInterval.quantiles &&
-    chart('quantiles', 'Latency quantiles', `of successful operations, ${intervals}`, quantileNames);
+    perInterval >= minPerInterval.quantiles
+      ? chart('quantiles', 'Latency quantiles', `of successful operations, ${intervals}`, quantileNames)
+      : null;
 
   return html`<section id="charts" aria-labelledby="charts-title"><h2 id="charts-title">Charts</h2>
 <noscript><p class="note">The charts and the time cursor need JavaScript.</p></noscript>
@@ -73,9 +75,9 @@ export function rolesFigure(input: ReportInput, timeline: Timeline): Content {
     ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
   );
   const legend = traces.some(({ lines }) => lines > 0) ? traceLegend : statusLegend;
+  const summary = `Two leaders at once, ${plural(overlaps.length, 'time')}`;
   const twoLeaders =
-    overlaps.length > 0 &&
-    html`<details><summary>Two leaders at once, ${plural(overlaps.length, 'time')}</summary><ul>${overlaps}</ul></details>`;
+    overlaps.length > 0 ? html`<details><summary>${summary}</summary><ul>${overlaps}</ul></details>` : null;
   return html`<figure><figcaption><h3>Nodes</h3>${legend}</figcaption>
 ${nodeLanes(input, timeline)}${notes}
 ${twoLeaders}</figure>${hatchPattern}`;
@@ -85,15 +87,35 @@ ${twoLeaders}</figure>${hatchPattern}`;
 const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse">
 <rect width="6" height="6"/><path d="M-1,7 L7,-1 M-1,1 L1,-1 M5,7 L7,5"/></pattern></defs></svg>`;
 
+const traceLabels = {
+  leader: 'leader',
+  candidate: 'candidate',
+  'pre-candidate': 'pre-candidate',
+  follower: 'follower',
+  mixed: 'many changes',
+  silent: 'unresponsive',
+  'mark snapshot': 'snapshot',
+  'mark installed': 'snapshot installed',
+  'mark members': 'membership change',
+};
+
 const traceLegend = html`<p>role and term; the line below is the commit index, on one scale for all nodes</p>
-<ul class="legend static"><li class="leader">leader</li><li class="candidate">candidate</li><li class="pre-candidate">pre-candidate</li><li class="follower">follower</li><li class="mixed">many changes</li><li class="silent">unresponsive</li><li class="mark snapshot">snapshot</li><li class="mark installed">snapshot installed</li><li class="mark members">membership change</li></ul>`;
+${staticLegend(traceLabels)}`;
+
+const statusLabels = { leader: 'leader', follower: 'not leader', silent: 'no response' };
 
 /**
  * The legend for systems whose nodes write no traces. The only data available is the nodes'
  * responses to status requests.
  */
 const statusLegend = html`<p>the role and term that each node reported</p>
-<ul class="legend static"><li class="leader">leader</li><li class="follower">not leader</li><li class="silent">no response</li></ul>`;
+${staticLegend(statusLabels)}`;
+
+/** The keys of `labels` are the CSS classes that draw their symbols. */
+function staticLegend(labels: Readonly<Record<string, string>>): Html {
+  const items = Object.entries(labels).map(([classes, label]) => html`<li class="${classes}">${label}</li>`);
+  return html`<ul class="legend static">${items}</ul>`;
+}
 
 const noChartsNote = html`<p class="note">No client operation has both a start and an end time, so there is nothing to chart.</p>`;
 
@@ -102,12 +124,14 @@ const noChartsNote = html`<p class="note">No client operation has both a start a
  * keyboard accessible.
  */
 function chart(id: string, title: string, description: string, series: readonly string[]): Html {
-  const buttons = series.map(
-    (name, index) =>
-      html`<li class="${name}"><button type="button" aria-pressed="true" data-chart="${id}" data-series="${index}">${name}</button></li>`,
-  );
-  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p><ul class="legend" aria-label="Series shown">${buttons}</ul></figcaption>
-<div class="canvas"><canvas id="${id}" role="img" aria-label="${title}, ${description}. The values are in the tables under Statistics."></canvas></div></figure>
+  const buttons = series.map((name, index) => {
+    const target = html`data-chart="${id}" data-series="${index}"`;
+    return html`<li class="${name}"><button type="button" aria-pressed="true" ${target}>${name}</button></li>`;
+  });
+  const legend = html`<ul class="legend" aria-label="Series shown">${buttons}</ul>`;
+  const altText = html`${title}, ${description}. The values are in the tables under Statistics.`;
+  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p>${legend}</figcaption>
+<div class="canvas"><canvas id="${id}" role="img" aria-label="${altText}"></canvas></div></figure>
 `;
 }
 
@@ -115,5 +139,6 @@ function sampleNote({ plotted, total }: Scatter): string {
   if (plotted === total) {
     return `all ${formatCount(total)} completed operations, at the time they began`;
   }
-  return `a sample of ${formatCount(plotted)} of ${formatCount(total)} operations, including the slowest ones and those that anomalies cite`;
+  const share = `${formatCount(plotted)} of ${formatCount(total)}`;
+  return `a sample of ${share} operations, including the slowest ones and those that anomalies cite`;
 }

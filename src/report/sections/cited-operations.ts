@@ -45,6 +45,15 @@ export function describeClient(pair: Pair): string {
   return `${client}${node === undefined ? '' : ` on ${node}`}`;
 }
 
+const headerCells = [
+  html`<th class="num">operation</th>`,
+  html`<th>client</th>`,
+  html`<th>request and result</th>`,
+  html`<th>outcome</th>`,
+  html`<th class="num">time</th>`,
+  html`<th class="when">when (not to scale)</th>`,
+];
+
 /**
  * Renders a table of the operations that an anomaly cites, showing each one's client, request and
  * outcome, and how they overlapped.
@@ -65,33 +74,48 @@ export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup
   const missingRows = missing.map(
     (index) => html`<tr><td class="num">${index}</td><td colspan="5">missing in the stored history</td></tr>`,
   );
+  const restNote = rest > 0 ? html`<p class="note">And ${plural(rest, 'more operation')}: see results.json.</p>` : null;
   return html`<div class="scroll" role="group" aria-label="Operations of ${id}" tabindex="0"><table class="stack operations">
-<thead><tr><th class="num">operation</th><th>client</th><th>request and result</th><th>outcome</th><th class="num">time</th><th class="when">when (not to scale)</th></tr></thead>
+<thead><tr>${headerCells}</tr></thead>
 <tbody>${rows}${missingRows}</tbody></table></div>
-${rest > 0 && html`<p class="note">And ${plural(rest, 'more operation')}: see results.json.</p>`}`;
+${restNote}`;
 }
 
 function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
-  const { invocation, completion } = pair;
-  const outcome = completion?.type ?? 'open';
-  const error = completion?.error;
-  const number = `#${invocation.index}${completion === null ? '' : `, #${completion.index}`}`;
-  const link =
-    invocation.time === undefined
-      ? number
-      : html`<a href="${momentLink(invocation.time, `op${invocation.index}`)}">${number}</a>`;
-  const times =
-    invocation.time !== undefined &&
-    html`${formatTime(invocation.time)}${completion !== null && html` – <br>${formatTime(completion.time)}`}`;
-  const highlights = resultHighlights(completion?.value, anomaly).map((sentence) => html`<br><em>${sentence}</em>`);
-  const errorNote =
-    error !== undefined && html` <span class="code">${error.code}: ${truncateText(error.message, 160)}</span>`;
-
-  return html`<tr><td class="num" data-label="operation">${link}</td><td>${describeClient(pair)}</td>
+  const highlights = resultHighlights(pair.completion?.value, anomaly).map((text) => html`<br><em>${text}</em>`);
+  return html`<tr><td class="num" data-label="operation">${operationLink(pair)}</td><td>${describeClient(pair)}</td>
 <td class="code value">${describeOperation(pair)}${highlights}</td>
-<td><span class="type ${outcome}">${outcome}</span>${errorNote}</td>
-<td class="num">${times}</td><td class="when">${bars.draw(pair)}</td></tr>
+<td>${outcomeLabel(pair)}</td>
+<td class="num">${timeRange(pair)}</td><td class="when">${bars.draw(pair)}</td></tr>
 `;
+}
+
+/** The operation's indices. If it has a time, a click on them moves the cursor there. */
+function operationLink({ invocation, completion }: Pair): Html | string {
+  const indices = completion === null ? `#${invocation.index}` : `#${invocation.index}, #${completion.index}`;
+  if (invocation.time === undefined) {
+    return indices;
+  }
+  const href = momentLink(invocation.time, `op${invocation.index}`);
+  return html`<a href="${href}">${indices}</a>`;
+}
+
+function outcomeLabel({ completion }: Pair): Html {
+  const outcome = completion?.type ?? 'open';
+  const label = html`<span class="type ${outcome}">${outcome}</span>`;
+  const error = completion?.error;
+  if (error === undefined) {
+    return label;
+  }
+  return html`${label} <span class="code">${error.code}: ${truncateText(error.message, 160)}</span>`;
+}
+
+function timeRange({ invocation, completion }: Pair): Html | null {
+  if (invocation.time === undefined) {
+    return null;
+  }
+  const start = formatTime(invocation.time);
+  return completion === null ? html`${start}` : html`${start} – <br>${formatTime(completion.time)}`;
 }
 
 /**
@@ -116,8 +140,10 @@ export function describeValues({ invocation, completion }: Pair, maxLength?: num
   if (f === 'txn') {
     return formatTransaction(returned ?? input);
   }
-  const argument = previewValue(input ?? undefined, maxLength);
-  if (returned === undefined || isDeepStrictEqual(returned, input ?? undefined)) {
+  // A null input, as in a read, means that there is no argument.
+  const request = input ?? undefined;
+  const argument = previewValue(request, maxLength);
+  if (returned === undefined || isDeepStrictEqual(returned, request)) {
     return argument;
   }
   return `${argument} → ${previewValue(returned, maxLength)}`.trimStart();
@@ -136,7 +162,9 @@ export function resultHighlights(value: unknown, { details: facts }: Anomaly): s
   const { element } = facts;
   if (Array.isArray(value) && (typeof element === 'number' || typeof element === 'string')) {
     const count = value.filter((each) => each === element).length;
-    return [`${quoted(element)} is ${count === 0 ? 'not ' : ''}among them${count > 1 ? ` ${count} times` : ''}`];
+    const negation = count === 0 ? 'not ' : '';
+    const repetition = count > 1 ? ` ${count} times` : '';
+    return [`${quoted(element)} is ${negation}among them${repetition}`];
   }
 
   // A read of the broadcast messages that a node has delivered.

@@ -33,15 +33,13 @@ export function cycleDiagram(anomaly: Anomaly, pairOf: PairLookup): Html | null 
   }
   const listed = members.slice(0, maxCycleTransactions);
   const omitted = members.length - listed.length;
-  const last = members.at(-1);
+  const last = members.at(-1)!;
 
   const bars = new TimeBars(listed.flatMap(({ pair }) => pair ?? []));
   const rest: Content =
-    omitted > 0 && html`<li class="edge">and ${plural(omitted, 'transaction')} more: see results.json</li>`;
-  const items = listed.map(
-    (member, index) => html`${transaction(member, bars)}${index < members.length - 1 && edge(member, '↓')}`,
-  );
-  const closingEdge = last !== undefined && edge(last, `↩ back to ${members[0]?.name ?? ''}:`);
+    omitted > 0 ? html`<li class="edge">and ${plural(omitted, 'transaction')} more: see results.json</li>` : null;
+  const items = listed.map((member) => [transaction(member, bars), member === last ? null : edge(member, '↓')]);
+  const closingEdge = edge(last, `↩ back to ${members[0]!.name}:`);
   return html`<ol class="cycle" aria-label="The cycle">
 ${items}${rest}${closingEdge}</ol>
 ${legend(members)}`;
@@ -81,7 +79,8 @@ function transaction({ name, pair }: CycleMember, bars: TimeBars): Html {
   const { invocation, completion } = pair;
   const microOperations = formatTransaction(completion?.type === 'ok' ? completion.value : invocation.value);
   const client = html`<span class="note">${describeClient(pair)}, ${completion?.type ?? 'open'}</span>`;
-  return html`<li class="transaction"><b>${name}</b> <span class="code">${microOperations}</span> ${client}${bars.draw(pair)}</li>
+  const code = html`<span class="code">${microOperations}</span>`;
+  return html`<li class="transaction"><b>${name}</b> ${code} ${client}${bars.draw(pair)}</li>
 `;
 }
 

@@ -28,9 +28,11 @@ export function settingsSection(input: ReportInput): Html {
     'optional guarantees': options.system.optionalGuarantees?.join(', ') ?? null,
   };
   const replayNote =
-    input.live === undefined &&
-    html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`;
+    input.live === undefined
+      ? html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`
+      : null;
 
+  const files = input.files !== null ? html`<h3>Files</h3>${fileList(input.files)}` : null;
   return html`<section id="reproduce" aria-labelledby="again"><h2 id="again">Reproduce</h2>
 ${copyableCommand('command', 'again', command)}
 ${replayNote}
@@ -40,7 +42,7 @@ ${replayNote}
 <h3>Versions</h3>${factList(versions)}
 <h3>Cluster</h3>${factList(cluster)}
 ${traceTable(input)}
-${input.files !== null && html`<h3>Files</h3>${fileList(input.files)}`}</details></section>`;
+${files}</details></section>`;
 }
 
 /** The run's options, with all of the system's, and with only the size of a shrunk run's script. */
@@ -93,8 +95,9 @@ function traceTable({ test, traces }: ReportInput): Content {
     return html`<tr><td>${node}</td>${cells}</tr>`;
   });
 
+  const headings = traceColumns.map((name) => html`<th class="num">${name}</th>`);
   return html`<h3>Traces</h3><div class="scroll" role="group" aria-label="Traces" tabindex="0"><table class="compact">
-<thead><tr><th>node</th>${traceColumns.map((name) => html`<th class="num">${name}</th>`)}</tr></thead>
+<thead><tr><th>node</th>${headings}</tr></thead>
 <tbody>${rows}</tbody></table></div>`;
 }
 
@@ -104,6 +107,6 @@ function fileList(files: readonly RunFile[]): Html {
     return html`<li><a href="${linkTo(path)}">${path}</a> <span class="note">${formatBytes(bytes)}</span></li>`;
   });
   const rest = files.length - stored.length;
-  const omitted = rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`;
+  const omitted = rest > 0 ? html`<p class="note">And ${formatCount(rest)} more.</p>` : null;
   return html`<ul class="files">${stored}${generated}</ul>${omitted}`;
 }

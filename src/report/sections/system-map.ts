@@ -12,6 +12,8 @@ import type { FaultSpan, Timeline } from '../timeline/timeline.ts';
 const boxHeight = 28;
 const rowHeight = 42;
 const charWidth = 7;
+const minBoxChars = 8;
+const boxPadding = 10;
 const columnGap = 190;
 /** The width of the left margin, where connections between nodes are drawn as arcs. */
 const arcsWidth = 70;
@@ -48,11 +50,16 @@ export function systemMap({ test, operations }: RunData, timeline: Timeline): Co
   }
   const { boxes, width, height } = layOut(test.options, connections);
   const linkFaults = faultsByLink(timeline.bands, operations);
+
   const outsideNote = connections.some(({ isOutside }) => isOutside) ? ', and cannot reach the dashed ones' : '';
-  return html`<figure><figcaption><h3>The system</h3><p>which nodes connect to which; faults affected the coloured connections${outsideNote}</p></figcaption>
-<svg class="map" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${describeConnections(connections)}">
-${uniqueLinks(connections).map((pair) => drawConnection(pair, boxes, linkFaults))}
-${[...boxes.values()].map((box) => drawBox(box, timeline.bands))}</svg></figure>`;
+  const caption = `which nodes connect to which; faults affected the coloured connections${outsideNote}`;
+  const description = describeConnections(connections);
+  const wires = uniqueLinks(connections).map((pair) => drawConnection(pair, boxes, linkFaults));
+  const drawnBoxes = [...boxes.values()].map((box) => drawBox(box, timeline.bands));
+  return html`<figure><figcaption><h3>The system</h3><p>${caption}</p></figcaption>
+<svg class="map" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${description}">
+${wires}
+${drawnBoxes}</svg></figure>`;
 }
 
 /** Puts the nodes in the left column, and everything else in the right, both centred vertically. */
@@ -74,7 +81,8 @@ function layOut({ nodes, system }: RunSpec, connections: readonly NodeConnection
 }
 
 function columnWidth(names: readonly string[]): number {
-  return Math.max(...names.map((name) => name.length), 8) * charWidth + 20;
+  const chars = Math.max(minBoxChars, ...names.map((name) => name.length));
+  return chars * charWidth + 2 * boxPadding;
 }
 
 function hasPeerConnections(nodes: readonly string[], connections: readonly NodeConnection[]): boolean {
@@ -110,7 +118,9 @@ function faultsByLink(
 ): ReadonlyMap<string, readonly FaultSpan[]> {
   const linkFaults = new Map<string, FaultSpan[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {
-    const injection = operations[band.fault.operations[0] ?? -1];
+    // A fault's first operation in the history records its target.
+    const [injectionIndex] = band.fault.operations;
+    const injection = injectionIndex === undefined ? undefined : operations[injectionIndex];
     const target = recordOf(recordOf(injection?.value)['target']);
     for (const link of faultLinks(band.fault.nemesis, target)) {
       addToList(linkFaults, link, band);
@@ -144,10 +154,12 @@ function drawConnection(
     return null;
   }
 
-  const faults = new Set([`${from} ${to}`, `${to} ${from}`, from, to].flatMap((link) => linkFaults.get(link) ?? []));
+  const linkKeys = [`${from} ${to}`, `${to} ${from}`, from, to];
+  const faults = new Set(linkKeys.flatMap((key) => linkFaults.get(key) ?? []));
   const colours = [...new Set([...faults].map(({ colour }) => colour))];
   const ids = [...faults].map(({ id, fault }) => `${id} ${fault.nemesis}`).join(', ');
-  const title = `${from} to ${to}: ${toBox.isOutside ? 'out of reach of faults' : ids || 'not affected by any fault'}`;
+  const effect = toBox.isOutside ? 'out of reach of faults' : ids || 'not affected by any fault';
+  const title = `${from} to ${to}: ${effect}`;
 
   const style = toBox.isOutside ? 'wire outside' : 'wire';
   const lines = colours.length === 0 ? [style] : colours.map((colour) => `wire hit c${colour}`);
@@ -167,6 +179,7 @@ function pathBetween(fromBox: Box, toBox: Box, shift: number): string {
   if (fromBox.x !== toBox.x) {
     return `M${fromBox.x + fromBox.width},${fromY} L${toBox.x},${toY}`;
   }
+  // The further apart the boxes are, the further the arc bulges into the left margin.
   const controlX = Math.max(0, fromBox.x - Math.min(arcsWidth, 20 + Math.abs(fromBox.y - toBox.y) / 2));
   return `M${fromBox.x},${fromY} C${controlX},${fromY} ${controlX},${toY} ${toBox.x},${toY}`;
 }
@@ -178,12 +191,15 @@ function drawBox({ name, x, y, width, isOutside }: Box, bands: readonly FaultSpa
   const faults = bands.filter(({ fault: { nemesis, effective, hit = [] } }) => {
     return effective && nemesis !== 'partition' && nemesis !== 'network' && hit.includes(name);
   });
-  const marks = [...new Map(faults.map((band) => [band.colour, band])).values()];
-  const squares = marks.map(
-    ({ colour, fault }, index) =>
-      html`<rect class="fault c${colour}" x="${x + 4 + 9 * index}" y="${y - 3}" width="7" height="7"><title>${`${name} was hit by ${fault.nemesis}`}</title></rect>`,
-  );
-  return html`<g><rect class="box${isOutside ? ' outside' : ''}" x="${x}" y="${y}" width="${width}" height="${boxHeight}" rx="5"/>
+  const faultsByColour = new Map(faults.map(({ colour, fault }) => [colour, fault]));
+  const squares = [...faultsByColour].map(([colour, { nemesis }], index) => {
+    const position = html`x="${x + 4 + 9 * index}" y="${y - 3}"`;
+    const title = `${name} was hit by ${nemesis}`;
+    return html`<rect class="fault c${colour}" ${position} width="7" height="7"><title>${title}</title></rect>`;
+  });
+
+  const classes = isOutside ? 'box outside' : 'box';
+  return html`<g><rect class="${classes}" x="${x}" y="${y}" width="${width}" height="${boxHeight}" rx="5"/>
 <text x="${x + width / 2}" y="${y + 18}" text-anchor="middle">${name}</text>
 ${squares}</g>
 `;

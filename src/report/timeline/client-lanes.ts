@@ -8,7 +8,7 @@ import { truncateMiddle } from '../../checker/linearizability/values.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import { type Operation, type Pair, recordedPosition } from '../../history/operation.ts';
 import { formatTime, previewValue } from '../format.ts';
-import { type Html, html } from '../html.ts';
+import { type Content, type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { describeClient, type PairLookup } from '../sections/cited-operations.ts';
 
@@ -52,8 +52,9 @@ export function clientLanes(anomaly: Anomaly, pairOf: PairLookup): Html | null {
   }
   const operations = laneOperations(linearization, pairOf);
   const axis = new Axis(operations.map(({ pair }) => pair));
+  const rows = assignLanes(operations, axis).map((lane) => axis.laneRow(lane));
   return html`<div class="scroll from-end" role="group" aria-label="Operations by client" tabindex="0"><table class="client-lanes"><tbody>
-${assignLanes(operations, axis).map((lane) => axis.laneRow(lane))}${axis.row()}</tbody></table></div>
+${rows}${axis.spacerRow()}</tbody></table></div>
 <p class="note">${legend(linearization)}</p>
 `;
 }
@@ -64,9 +65,12 @@ ${assignLanes(operations, axis).map((lane) => axis.laneRow(lane))}${axis.row()}<
  * may have been edited.
  */
 interface PartialLinearization {
+  /** The number of earlier steps that `steps` leaves out. */
   readonly skippedSteps: number;
   readonly steps: readonly { readonly operation: number; readonly state: string }[];
+  /** The history indices of the operations that cannot come next. */
   readonly stuck: readonly number[];
+  /** The history indices of the operations with these two roles, if there are any. */
   readonly source: unknown;
   readonly newer: unknown;
 }
@@ -101,7 +105,7 @@ function laneOperations(
   return [...roles].flatMap(([operation, role]) => {
     const pair = typeof operation === 'number' ? pairOf(operation) : undefined;
     const stepIndex = steps.findIndex((step) => step.operation === operation);
-    const step = stepIndex < 0 ? null : { number: skippedSteps + stepIndex + 1, state: steps[stepIndex]?.state ?? '' };
+    const step = stepIndex < 0 ? null : { number: skippedSteps + stepIndex + 1, state: steps[stepIndex]!.state };
     return pair === undefined ? [] : [{ pair, role, step }];
   });
 }
@@ -139,22 +143,26 @@ class Axis {
 
   /** Places a lane's operations in their columns, and fills the gaps with empty cells. */
   laneRow(lane: readonly LaneOperation[]): Html {
+    const cells: Content[] = [];
     let column = 0;
-    const gapUntil = (to: number) => to > column && html`<td colspan="${to - column}"></td>`;
-    const cells = lane.map((operation) => {
+    for (const operation of lane) {
       const { from, to } = this.span(operation.pair);
-      const gap = gapUntil(from);
+      cells.push(gapCell(from - column), operationCell(operation, to - from));
       column = to;
-      return [gap, operationCell(operation, to - from)];
-    });
-    return html`<tr><th scope="row">${describeClient(lane[0]!.pair)}</th>${cells}${gapUntil(this.#events.length)}</tr>
+    }
+    cells.push(gapCell(this.#events.length - column));
+    return html`<tr><th scope="row">${describeClient(lane[0]!.pair)}</th>${cells}</tr>
 `;
   }
 
   /** An invisible row that gives each column a minimum width. */
-  row(): Html {
+  spacerRow(): Html {
     return html`<tr class="axis" aria-hidden="true"><td></td>${this.#events.map(() => html`<td></td>`)}</tr>`;
   }
+}
+
+function gapCell(columns: number): Html | null {
+  return columns > 0 ? html`<td colspan="${columns}"></td>` : null;
 }
 
 /** Returns an operation's completion, or null if the operation may still take effect later. */
@@ -184,18 +192,23 @@ function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOper
   return lanes;
 }
 
-function operationCell({ pair, role, step }: LaneOperation, columns: number): Html {
-  const { invocation, completion } = pair;
+function operationCell(operation: LaneOperation, columns: number): Html {
+  const { pair, role, step } = operation;
+  const number = step === null ? null : html`<b>${step.number}</b> `;
+  const call = html`<span class="code">${number}${formatCall(pair)}</span>`;
+  const caption = captions[role];
+  const note = caption === null ? null : html`<small>${caption}</small>`;
+  const classes = definiteCompletion(pair) === null ? `call ${role} open` : `call ${role}`;
+  return html`<td colspan="${columns}"><div class="${classes}" title="${tooltip(operation)}">${call}${note}</div></td>`;
+}
+
+function tooltip({ pair: { invocation, completion }, step }: LaneOperation): string {
+  const { index } = completion ?? invocation;
   const times =
     invocation.time === undefined ? '' : `, ${formatTime(invocation.time)} – ${formatTime(completion?.time)}`;
+  const outcome = completion?.type ?? 'open';
   const state = step === null ? '' : `; the state after it is ${step.state}`;
-  const title = `operation ${completion?.index ?? invocation.index}${times}, ${completion?.type ?? 'open'}${state}`;
-
-  const caption = captions[role];
-  const openClass = definiteCompletion(pair) === null && ' open';
-  const number = step !== null && html`<b>${step.number}</b> `;
-  const note = caption !== null && html`<small>${caption}</small>`;
-  return html`<td colspan="${columns}"><div class="call ${role}${openClass}" title="${title}"><span class="code">${number}${formatCall(pair)}</span>${note}</div></td>`;
+  return `operation ${index}${times}, ${outcome}${state}`;
 }
 
 /** Describes a call, such as `write(1)` or `read() → 1`. */
@@ -215,5 +228,6 @@ function formatCall({ invocation: { f, value: input }, completion }: Pair): stri
   if (completion.type === 'fail') {
     return `${call} → ${completion.error?.code ?? 'failed'}`;
   }
-  return completion.value !== undefined && (isRead || !isSame) ? `${call} → ${format(completion.value)}` : call;
+  const hasOutput = completion.value !== undefined && (isRead || !isSame);
+  return hasOutput ? `${call} → ${format(completion.value)}` : call;
 }

@@ -44,7 +44,7 @@ ${axisRow}
 </div>`;
 }
 
-function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: number): Html {
+function lane(node: string, input: ReportInput, { endNs }: Timeline, maxCommit: number): Html {
   const trace = input.traces.get(node);
   const offsetNs = ownValue(input.test.traceOffsetsNs, node);
   if (trace === undefined) {
@@ -57,18 +57,27 @@ function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: n
     return emptyLane(node, 'its trace records no Raft role');
   }
 
-  const segments = roleSegments(trace, offsetNs, timeline.endNs);
-  const silentRanges = silentPeriods(trace, offsetNs, timeline.endNs);
-  const lastCommitIndex = trace.commits.at(-1)?.commitIndex;
-  const lastCommit =
-    lastCommitIndex !== undefined && html`<span title="last commit index seen">${formatCount(lastCommitIndex)}</span>`;
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommit}</div>
-<svg class="plot" height="${laneHeight}" role="img" aria-label="${describeLane(node, trace, segments)}"><svg class="zoom" x="0%" width="100%">
-${segments.map((segment) => roleBar(node, segment, timeline.endNs))}
-${silentRanges.map((range) => silentBar(node, range, timeline.endNs))}
-${segments.map((segment) => termLabel(segment, silentRanges, timeline.endNs))}
-${laneMarks(trace, offsetNs, timeline.endNs).map((mark) => laneMark(node, mark, timeline.endNs))}
-${commitLine(commitSteps(trace, offsetNs, timeline.endNs), timeline.endNs, maxCommit)}</svg></svg></div>`;
+  const segments = roleSegments(trace, offsetNs, endNs);
+  const silentRanges = silentPeriods(trace, offsetNs, endNs);
+  const roleBars = segments.map((segment) => roleBar(node, segment, endNs));
+  const silentBars = silentRanges.map((range) => silentBar(node, range, endNs));
+  const termLabels = segments.map((segment) => termLabel(segment, silentRanges, endNs));
+  const marks = laneMarks(trace, offsetNs, endNs).map((mark) => drawMark(node, mark, endNs));
+  const commits = commitLine(commitSteps(trace, offsetNs, endNs), endNs, maxCommit);
+  const description = describeLane(node, trace, segments);
+
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitLabel(trace)}</div>
+<svg class="plot" height="${laneHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
+${roleBars}
+${silentBars}
+${termLabels}
+${marks}
+${commits}</svg></svg></div>`;
+}
+
+function lastCommitLabel({ commits }: NodeTrace): Html | null {
+  const last = commits.at(-1);
+  return last === undefined ? null : html`<span title="last commit index seen">${formatCount(last.commitIndex)}</span>`;
 }
 
 function emptyLane(node: string, reason: string): Html {
@@ -78,7 +87,8 @@ function emptyLane(node: string, reason: string): Html {
 function describeLane(node: string, trace: NodeTrace, segments: readonly RoleSegment[]): string {
   const leaderTermCount = segments.filter((segment) => segment.role === 'leader').length;
   const boots = trace.boots.length > 1 ? `, started ${trace.boots.length} times` : '';
-  return `${node}: ${leaderTermCount === 0 ? 'never leader' : `leader ${plural(leaderTermCount, 'time')}`}${boots}`;
+  const leadership = leaderTermCount === 0 ? 'never leader' : `leader ${plural(leaderTermCount, 'time')}`;
+  return `${node}: ${leadership}${boots}`;
 }
 
 function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
@@ -110,11 +120,12 @@ function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], end
   return label({ long: `term ${term}`, short: String(term), y: 14, style: role }, { fromNs, toNs: until }, endNs);
 }
 
-function laneMark(node: string, { kind, atNs, description, count }: LaneMark, endNs: number): Html {
+function drawMark(node: string, { kind, atNs, description, count }: LaneMark, endNs: number): Html {
   const x = percent(atNs, endNs);
   const last = count > 1 ? `, the last of ${count} in quick succession` : '';
   const title = `${node}, ${formatTime(atNs)}: ${markPrefixes[kind]} ${description}${last}`;
-  return html`<line class="mark ${kind}" x1="${x}%" x2="${x}%" y1="${roleHeight - 5}" y2="${roleHeight + 3}"><title>${title}</title></line>
+  const ends = html`x1="${x}%" x2="${x}%" y1="${roleHeight - 5}" y2="${roleHeight + 3}"`;
+  return html`<line class="mark ${kind}" ${ends}><title>${title}</title></line>
 `;
 }
 
@@ -124,12 +135,12 @@ const markPrefixes: Readonly<Record<LaneMark['kind'], string>> = {
   members: 'the members are',
 };
 
-function describeRole(segment: RoleSegment): string {
-  const term = segment.term === null ? '' : `, term ${segment.term}`;
-  if (segment.role !== 'mixed') {
-    return `${segment.role}${term}`;
+function describeRole({ role, term, changes }: RoleSegment): string {
+  if (role === 'mixed') {
+    const lastTerm = term === null ? '' : ` term ${term}`;
+    return `${plural(changes, 'change')} of role or term, up to${lastTerm}`;
   }
-  return `${plural(segment.changes, 'change')} of role or term, up to${term.slice(1)}`;
+  return term === null ? role : `${role}, term ${term}`;
 }
 
 /**
@@ -153,7 +164,8 @@ function commitLine(steps: readonly CommitStep[], endNs: number, maxCommit: numb
   }
 
   const y = roleHeight + 3;
-  return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none"><polyline class="commit" points="${points}1000,${previousY}"/></svg>`;
+  const line = html`<polyline class="commit" points="${points}1000,${previousY}"/>`;
+  return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none">${line}</svg>`;
 }
 
 /** Returns warnings about damaged or oversized traces, which leave gaps in their nodes' lanes. */

@@ -59,9 +59,11 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
     const gaps: TraceGap[] = [];
     for (const [index, { time, value }] of changes.entries()) {
       const { role, term } = value;
+      const isRepeat = changes[index - 1]?.value.role === role && roles.at(-1)?.term === term;
       if (role === 'silent') {
+        // These traces have no messages, so a gap is drawn only if it is marked as a restart.
         gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
-      } else if (changes[index - 1]?.value.role !== role || roles.at(-1)?.term !== term) {
+      } else if (!isRepeat) {
         roles.push({ time, boot: 0, role, term });
       }
     }

@@ -29,27 +29,40 @@ export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   const faultBars = bands.map((band) => faultBar(band, faultHeight, endNs));
   const outageBars = outages.map((outage) => outageBar(outage, endNs));
 
+  const anomalyLane = ticks.length > 0 ? lane('anomalies', rowHeight, anomalies) : null;
+  const faultLane = rows > 0 ? lane('faults', rows * faultHeight, faultBars) : null;
+  const outageLane = outages.length > 0 ? lane('outages', rowHeight, outageBars) : null;
+  const emptyLane = ticks.length + rows + outages.length === 0 ? lane('no faults', rowHeight, null) : null;
+  const sliderValues = html`aria-valuemin="0" aria-valuemax="${endNs / 1e9}" aria-valuenow="0"`;
+
   return html`<section id="timeline" aria-label="Timeline">${toolbar(timeline)}
-<div class="lanes" id="overview" role="slider" tabindex="0" aria-label="Time cursor, in seconds" aria-valuemin="0" aria-valuemax="${endNs / 1e9}" aria-valuenow="0">
-${ticks.length > 0 && lane('anomalies', rowHeight, anomalies)}
-${rows > 0 && lane('faults', rows * faultHeight, faultBars)}
-${outages.length > 0 && lane('outages', rowHeight, outageBars)}
-${ticks.length + rows + outages.length === 0 && lane('no faults', rowHeight, null)}
+<div class="lanes" id="overview" role="slider" tabindex="0" aria-label="Time cursor, in seconds" ${sliderValues}>
+${anomalyLane}
+${faultLane}
+${outageLane}
+${emptyLane}
 <svg class="plot marks"><rect class="range" height="100%"/>${cursorLine}</svg>
 ${axisRow}
 </div></section>`;
 }
 
 function lane(name: string, height: number, content: Content): Html {
-  return html`<div class="lane"><div class="lane-name">${name}</div><svg class="plot" data-lane="${name}" height="${height}">${content}</svg></div>`;
+  const plot = html`<svg class="plot" data-lane="${name}" height="${height}">${content}</svg>`;
+  return html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`;
 }
 
 function faultBar(band: FaultSpan, height: number, endNs: number): Html {
   const { fault, id, fromNs, toNs, row, colour } = band;
   const title = `${id} ${fault.nemesis} ${fault.description}: ${faultPeriod(fault)}, ${describeEffect(fault)}`;
+  // A row that has been made thinner has no room for a label.
   const caption =
-    height === rowHeight && label({ long: `${id} ${fault.nemesis}`, short: id, y: row * height + 13 }, band, endNs);
-  return html`<rect class="fault${!fault.effective && ' idle'} c${colour}" data-link="${faultLink(band, endNs)}" ${span(fromNs, toNs, endNs)} y="${row * height + 1}" height="${height * 0.88}" rx="2"><title>${title}</title></rect>
+    height === rowHeight
+      ? label({ long: `${id} ${fault.nemesis}`, short: id, y: row * height + 13 }, band, endNs)
+      : null;
+  const classes = fault.effective ? `fault c${colour}` : `fault idle c${colour}`;
+  const link = faultLink(band, endNs);
+  const shape = html`${span(fromNs, toNs, endNs)} y="${row * height + 1}" height="${height * 0.88}" rx="2"`;
+  return html`<rect class="${classes}" data-link="${link}" ${shape}><title>${title}</title></rect>
 ${caption}`;
 }
 
@@ -57,9 +70,22 @@ function outageBar(outage: Outage, endNs: number): Html {
   const { fromNs, toNs } = outage;
   const duration = formatDuration(toNs - fromNs);
   const title = describeOutage(outage);
-  return html`<rect class="outage" ${span(fromNs, toNs, endNs)} y="1" height="${rowHeight - 2}" rx="2"><title>${title}</title></rect>
-${label({ long: title, short: duration, y: 13 }, outage, endNs)}`;
+  const shape = html`${span(fromNs, toNs, endNs)} y="1" height="${rowHeight - 2}" rx="2"`;
+  const caption = label({ long: title, short: duration, y: 13 }, outage, endNs);
+  return html`<rect class="outage" ${shape}><title>${title}</title></rect>
+${caption}`;
 }
+
+const stepButtons = [
+  html`<button type="button" data-step="-1" aria-label="Previous anomaly" title="Previous anomaly">‹</button>`,
+  html`<button type="button" data-step="1" aria-label="Next anomaly" title="Next anomaly">›</button>`,
+];
+
+const zoomButtons = [
+  html`<button type="button" data-zoom="0.5" aria-label="Zoom in" title="Zoom in, or drag across the timeline">+</button>`,
+  html`<button type="button" data-zoom="2" aria-label="Zoom out" title="Zoom out">−</button>`,
+  html`<button type="button" data-zoom="Infinity">Whole run</button>`,
+];
 
 /** The controls of the time cursor. browser/report/view.ts acts on their `data-` attributes. */
 function toolbar({ endNs, marks, bands, ticks }: Timeline): Html {
@@ -68,10 +94,11 @@ function toolbar({ endNs, marks, bands, ticks }: Timeline): Html {
     option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, faultLink(band, endNs)),
   );
 
-  const steps = html`<button type="button" data-step="-1" aria-label="Previous anomaly" title="Previous anomaly">‹</button><button type="button" data-step="1" aria-label="Next anomaly" title="Next anomaly">›</button>`;
-  return html`<div class="toolbar"><select id="view" aria-label="Go to an anomaly or a fault"><option value="" hidden>Go to…</option>${group('Anomalies', anomalies)}${group('Faults', faults)}</select>
-${ticks.length > 1 && steps}
-<button type="button" data-zoom="0.5" aria-label="Zoom in" title="Zoom in, or drag across the timeline">+</button><button type="button" data-zoom="2" aria-label="Zoom out" title="Zoom out">−</button><button type="button" data-zoom="Infinity">Whole run</button>
+  const choices = html`<option value="" hidden>Go to…</option>${group('Anomalies', anomalies)}${group('Faults', faults)}`;
+  const steps = ticks.length > 1 ? stepButtons : null;
+  return html`<div class="toolbar"><select id="view" aria-label="Go to an anomaly or a fault">${choices}</select>
+${steps}
+${zoomButtons}
 <output id="shown"></output><nav id="sections" aria-label="Sections"></nav></div>`;
 }
 

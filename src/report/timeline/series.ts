@@ -100,6 +100,7 @@ export function latencyScatter(
     }
     const node = nodeOf(pair);
     const description = `${truncateText(describeOperation(pair), 44)}${node === undefined ? '' : ` on ${node}`}`;
+    // Seconds with four decimals, which keeps the page small.
     const time = Math.round((invocation.time ?? 0) / 1e5) / 1e4;
     points[outcome].push([time, milliseconds(latencyNs), invocation.index, description]);
   }
@@ -125,7 +126,8 @@ function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: Re
     const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
     const count = Math.ceil((ranked.length * maxPoints) / pairs.length);
     for (let i = 0; i < count; i++) {
-      sampled.add(ranked[Math.floor((i * ranked.length) / count)]!);
+      const rank = Math.floor((i * ranked.length) / count);
+      sampled.add(ranked[rank]!);
     }
   }
   return [...sampled];

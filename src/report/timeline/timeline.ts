@@ -74,6 +74,7 @@ const maxTicks = 1000;
 const maxListedAnomalies = 50;
 
 const nsPerSecond = 1e9;
+/** The round lengths that a bucket may have, in seconds. */
 const bucketsS = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400];
 const maxBuckets = 80;
 
@@ -150,23 +151,30 @@ export function listedAnomalies({ findings }: Results): readonly (readonly numbe
   return findings.slice(0, maxListedAnomalies).map(({ anomalies }) => anomalies.slice(0, share));
 }
 
+/** Marks the listed anomalies, except those whose operations have no times. */
 function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[] {
-  return listedAnomalies(results).flatMap((indices, finding) =>
-    indices.flatMap((index, rank) => {
-      const anomaly = results.anomalies[index];
-      const times = (anomaly?.operations ?? []).flatMap((cited) => operations[cited]?.time ?? []).sort((a, b) => a - b);
+  const marks: AnomalyMark[] = [];
+  for (const [findingIndex, anomalyIndices] of listedAnomalies(results).entries()) {
+    const finding = results.findings[findingIndex]!;
+    for (const [rank, anomalyIndex] of anomalyIndices.entries()) {
+      const anomaly = results.anomalies[anomalyIndex];
+      if (anomaly === undefined) {
+        continue;
+      }
+      const times = anomaly.operations.flatMap((cited) => operations[cited]?.time ?? []).sort((a, b) => a - b);
       const firstNs = times[0];
       const lastNs = times.at(-1);
-      if (anomaly === undefined || firstNs === undefined || lastNs === undefined) {
-        return [];
+      if (firstNs === undefined || lastNs === undefined) {
+        continue;
       }
 
       // A finding names the operation that went wrong only for the anomalies of its own kind.
-      const { kind, operations: marked = [] } = results.findings[finding] ?? {};
-      const culprit = anomaly.kind === kind ? marked[rank] : anomaly.operations.at(-1);
-      return [{ id: anomalyId(index), anomaly, firstNs, lastNs, atNs: operations[culprit ?? -1]?.time ?? firstNs }];
-    }),
-  );
+      const culpritIndex = anomaly.kind === finding.kind ? finding.operations[rank] : anomaly.operations.at(-1);
+      const culprit = culpritIndex === undefined ? undefined : operations[culpritIndex];
+      marks.push({ id: anomalyId(anomalyIndex), anomaly, firstNs, lastNs, atNs: culprit?.time ?? firstNs });
+    }
+  }
+  return marks;
 }
 
 function placeTicks(
@@ -174,6 +182,7 @@ function placeTicks(
   marks: readonly AnomalyMark[],
   endNs: number,
 ): AnomalyTick[] {
+  // The list is reversed so that, of several marks with the same kind and time, the first one wins.
   const listed = new Map(marks.toReversed().map(({ id, anomaly, atNs }) => [`${anomaly.kind} ${atNs}`, id]));
   const all = results.findings.flatMap((finding) =>
     finding.operations.flatMap((index) => {
@@ -199,7 +208,8 @@ function placeTicks(
  */
 export function momentLink(atNs: number, item?: string, range?: readonly [number, number]): string {
   const zoom = range === undefined ? '' : `&from=${range[0] / nsPerSecond}&to=${range[1] / nsPerSecond}`;
-  return `#at=${atNs / nsPerSecond}${zoom}${item === undefined ? '' : `&item=${item}`}`;
+  const selected = item === undefined ? '' : `&item=${item}`;
+  return `#at=${atNs / nsPerSecond}${zoom}${selected}`;
 }
 
 export function anomalyLink(mark: AnomalyMark, endNs: number): string {
@@ -207,7 +217,9 @@ export function anomalyLink(mark: AnomalyMark, endNs: number): string {
 }
 
 export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): string {
-  return momentLink(fromNs, id, padRange(fromNs, toNs, Math.max((toNs - fromNs) / 4, endNs / 60), endNs));
+  // The margin has a minimum, so that even a brief fault is shown with its surroundings.
+  const marginNs = Math.max((toNs - fromNs) / 4, endNs / 60);
+  return momentLink(fromNs, id, padRange(fromNs, toNs, marginNs, endNs));
 }
 
 /**
