@@ -11,6 +11,7 @@ export function brandErrorClass(errorClass: abstract new (...parameters: never) 
   Object.defineProperty(errorClass.prototype, brand, { value: true });
   Object.defineProperty(errorClass, Symbol.hasInstance, {
     value(this: unknown, thrown: unknown): boolean {
+      // Subclasses inherit this method, but the brand does not prove that an error is of theirs.
       if (this !== errorClass) {
         return isInstance.call(this, thrown);
       }
@@ -124,7 +125,8 @@ export function unknownNameError(
   known: readonly string[],
   hint = '',
 ): UsageError {
-  const choices = `Valid names: ${[...new Set(known)].join(', ')}.${hint === '' ? '' : ` ${hint}`}`;
+  const validNames = `Valid names: ${[...new Set(known)].join(', ')}.`;
+  const choices = hint === '' ? validNames : `${validNames} ${hint}`;
   return new UsageError(code, `there is no ${kind} ${JSON.stringify(name)}`, {
     remedy: `${didYouMean(name, known)}${choices}`,
   });

@@ -133,9 +133,10 @@ export function argsOf<Table extends OptionTable>(table: Table, values: NoInfer<
     if (type.placeholder === null) {
       return value === true ? [flag] : [];
     }
-    const args =
-      type.isRepeatable && isRecord(value) ? formatPairs(value as Record<string, string>) : [type.format(value)];
-    return args.flatMap((arg) => [flag, arg]);
+    if (type.isRepeatable && isRecord(value)) {
+      return formatPairs(value as Record<string, string>).flatMap((pair) => [flag, pair]);
+    }
+    return [flag, type.format(value)];
   });
 }
 
@@ -155,7 +156,8 @@ export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) =>
  * `RAFT_CHAOS_TIME_LIMIT`.
  */
 export function envNameOf(name: string): string {
-  return `RAFT_CHAOS_${flagOf(name).slice(2).replaceAll('-', '_').toUpperCase()}`;
+  const words = flagOf(name).slice('--'.length).split('-');
+  return `RAFT_CHAOS_${words.join('_').toUpperCase()}`;
 }
 
 /** Puts all options of a table under one heading of the help. */
@@ -246,6 +248,7 @@ export const durationRangeType: OptionType<number | string, Range> = {
   input: numberOrString,
   value: rangeSchema(1),
   parse: (input, flag) => parseDurationRangeUs(String(input), flag).map((boundUs) => Math.round(boundUs / 1000)),
+  // The set makes one duration of two equal bounds.
   format: (rangeMs) => [...new Set(rangeMs)].map((boundMs) => boundMs / 1000).join('..'),
 };
 
@@ -292,12 +295,18 @@ export const booleanType: OptionType<boolean, boolean> = {
   format: String,
 };
 
+const bytesPerUnit: Readonly<Record<string, number>> = { '': 1, k: 1 << 10, M: 1 << 20, G: 1 << 30 };
+
 export const bytesType: OptionType<number | string, number> = {
   ...integerType(1),
   placeholder: 'bytes',
   expected: 'a number of bytes, such as 1000000000, 512M or 2G',
   parse: (input) => {
-    const [, digits, unit = ''] = /^(\d+)([kMG]?)$/.exec(String(input)) ?? [];
-    return Number(digits) * ({ k: 1 << 10, M: 1 << 20, G: 1 << 30 }[unit] ?? 1);
+    const match = /^(\d+)([kMG]?)$/.exec(String(input));
+    if (match === null) {
+      return Number.NaN;
+    }
+    const [, digits, unit] = match;
+    return Number(digits) * bytesPerUnit[unit!]!;
   },
 };

@@ -62,12 +62,12 @@ export function measureEchoes(
         for (const sequenceNumber of sequenceNumbers) {
           log.recordEcho(sequenceNumber);
         }
-        const shouldKeepWaiting = log.received < count && (log.reordered === 0 || log.sent < count);
-        if (shouldKeepWaiting) {
-          return;
+        const hasAllEchoes = log.received >= count;
+        const mayGiveUpOnRest = log.reordered > 0 && log.sent >= count;
+        if (hasAllEchoes || mayGiveUpOnRest) {
+          finishTimer.cancel();
+          finishTimer = clock.setTimer(hasAllEchoes ? duplicateWaitMs : reorderWaitMs, finish);
         }
-        finishTimer.cancel();
-        finishTimer = clock.setTimer(log.received < count ? reorderWaitMs : duplicateWaitMs, finish);
       },
       onClose: () => {
         finishTimer.cancel();

@@ -16,8 +16,9 @@ import { truncateText } from '../base/format.ts';
 export function lastLines(output: string): string {
   const lines = output
     .split(/\r?\n/)
-    .filter((line) => line.trim() !== '' && !stackFrameLine.test(line) && !exitTrailerLine.test(line));
+    .filter((line) => line.trim() !== '' && !noiseLines.some((noise) => noise.test(line)));
 
+  // Show the last error in full if it is near the end. Output without one is shown whole if short.
   const linesSinceError = lines.length - lines.findLastIndex((line) => errorLine.test(line));
   const shownCount = linesSinceError <= maxLinesSinceError ? Math.max(minLines, linesSinceError) : minLines;
   const shown = lines.slice(-shownCount);
@@ -43,32 +44,39 @@ function crashCause(allLines: readonly string[]): string | null {
   const starts = [...lines.keys()].filter(
     (index) => crashStarts.some((start) => start.test(lineAt(index))) && !traceback.test(lineAt(index - 1)),
   );
-  const last = starts.at(-1);
-  if (last === undefined || lines.length - last > maxLinesSinceError) {
+  const lastStart = starts.at(-1);
+  if (lastStart === undefined || lines.length - lastStart > maxLinesSinceError) {
     return null;
   }
+
   // The last error may be the end of a chain of causes. Go back to where the chain begins.
-  const first = starts.findLast((at) => !nestedError.test(lineAt(at)) && !pythonLink.test(lineAt(at - 1))) ?? last;
+  const chainStart =
+    starts.findLast((index) => !nestedError.test(lineAt(index)) && !pythonLink.test(lineAt(index - 1))) ?? lastStart;
 
   // A panic in Rust ends only its thread. Others panic later, when they miss that thread, so the
   // first panic is the cause.
-  const panic = rustPanic.test(lineAt(last)) ? lines.findIndex((line) => rustPanic.test(line)) : last;
-  const belongsToPanic = (index: number): boolean =>
-    index === panic ||
-    (index === panic + 1 && lineAt(panic).endsWith(':')) ||
-    (index > panic && index < panic + maxMessageLines && /^\s/.test(lineAt(index)));
+  const rootStart = rustPanic.test(lineAt(lastStart)) ? lines.findIndex((line) => rustPanic.test(line)) : lastStart;
 
   // The very last line is always kept, because the program may have handled the error and exited
   // for another reason.
   const belongsToLastChain = (index: number): boolean =>
-    index >= first && (index < last + maxMessageLines || index === lines.length - 1);
+    index >= chainStart && (index < lastStart + maxMessageLines || index === lines.length - 1);
 
   const parts = lines
-    .filter((_, index) => belongsToPanic(index) || belongsToLastChain(index))
+    .filter((_, index) => belongsToMessage(lines, rootStart, index) || belongsToLastChain(index))
     .filter((line) => !traceback.test(line) && !pythonLink.test(line))
     // The id of a Rust thread differs from run to run, so it is dropped.
     .map((line) => truncateText(line.trim().replace(/^(thread '.*') \(\d+\)/, '$1'), maxLineLength));
+  // A line that ends in a colon runs on into the next, without a semicolon.
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ') || null;
+}
+
+/** Whether the line at `index` is part of the error message that begins at `startIndex`. */
+function belongsToMessage(lines: readonly string[], startIndex: number, index: number): boolean {
+  const distance = index - startIndex;
+  const followsColon = distance === 1 && lines[startIndex]!.endsWith(':');
+  const isIndentedDetail = distance > 0 && distance < maxMessageLines && /^\s/.test(lines[index]!);
+  return distance === 0 || followsColon || isIndentedDetail;
 }
 
 /**
@@ -92,12 +100,27 @@ const crashStarts = [rustPanic, fatalError, traceback, nestedError, errorLine];
  */
 const detailLine = /^\s+(?!\s|\[cause\]: |panic: |left: |right: )|^[}\]]$/;
 
-/** Matches JavaScript, Java, Go and Rust stack trace lines. */
-const stackFrameLine =
-  /^\s+(at |\.\.\. \d+ more)|^goroutine \d+ .*\[|^\S+\((\)|0x|\{|\.\.\.).*\)?$|^\t\S+\.(go|s):\d+|^created by |^stack backtrace:|^ +\d+: /;
+/** The lines of stack traces, and what runtimes print after them. */
+const noiseLines = [
+  // Node.js and Java
+  /^\s+at /,
+  /^\s+\.\.\. \d+ more/,
+  /^Node\.js v\d/,
 
-/** Matches lines that Node.js, Go and Rust print after an error. */
-const exitTrailerLine = /^(Node\.js v\d|exit status \d+$|note: .*`RUST_BACKTRACE|PC=0x|\w{2,6} +0x[\da-f]+$)/;
+  // Go
+  /^goroutine \d+ .*\[/,
+  /^\S+\((\)|0x|\{|\.\.\.).*\)?$/, // A call: main.serve(0xc000012345)
+  /^\t\S+\.(go|s):\d+/, // Its source line
+  /^created by /,
+  /^exit status \d+$/,
+  /^PC=0x/,
+  /^\w{2,6} +0x[\da-f]+$/, // A register
+
+  // Rust
+  /^stack backtrace:/,
+  /^ +\d+: /, // A numbered frame
+  /^note: .*`RUST_BACKTRACE/,
+];
 
 /**
  * Returns the last line that matches `pattern`, up to 80 characters after the match, or null if

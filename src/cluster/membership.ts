@@ -33,12 +33,18 @@ export async function changeMembership(
   await pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
     // Look up the members' addresses on every attempt, because nodes may move between attempts.
     const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
-    const nextVoter = voters[attempts++ % voters.length];
+    // Without `status`, the leader is unknown, so the voters are tried in turn.
+    const nextVoter = voters[attempts % voters.length];
+    attempts++;
     const viaNode = cluster.system.status === undefined ? nextVoter : await findLeader(cluster, statusTimeoutMs);
-    lastOutcome =
-      viaNode == null
-        ? adminFailure('no leader')
-        : await runAdmin(cluster, viaNode, ({ changeMembers }, node) => changeMembers?.(node, members, cluster.plan));
+    if (viaNode == null) {
+      lastOutcome = adminFailure('no leader');
+      return null;
+    }
+
+    lastOutcome = await runAdmin(cluster, viaNode, ({ changeMembers }, node) =>
+      changeMembers?.(node, members, cluster.plan),
+    );
     return lastOutcome.ok ? lastOutcome : null;
   });
   return lastOutcome;
@@ -63,7 +69,8 @@ export async function runAdmin(
     return success(undefined);
   } catch (thrown) {
     const { code, message } = thrown as { readonly code?: unknown; readonly message?: unknown };
-    return adminFailure(`${viaNode}: ${typeof code === 'string' ? code : String(message ?? thrown)}`);
+    const reason = typeof code === 'string' ? code : String(message ?? thrown);
+    return adminFailure(`${viaNode}: ${reason}`);
   }
 }
 

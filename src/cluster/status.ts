@@ -29,14 +29,16 @@ export async function requestStatus(cluster: Cluster, node: string, timeoutMs: n
 
   // Cache a real node's response even if it arrives after this caller's timeout.
   const isReal = cluster.backend !== 'sim';
-  const response = status(
-    new TestedNode(node, cluster, isReal ? Math.max(timeoutMs, maxStatusAgeMs) : timeoutMs),
-    cluster.plan,
-  );
+  const requestTimeoutMs = isReal ? Math.max(timeoutMs, maxStatusAgeMs) : timeoutMs;
+  const response = status(new TestedNode(node, cluster, requestTimeoutMs), cluster.plan);
   if (isReal) {
     cacheStatus(cluster, node, response);
   }
-  return { term: 0, ...(await awaitResponse(cluster, timeoutMs, response)), node };
+  return toReportedStatus(node, await awaitResponse(cluster, timeoutMs, response));
+}
+
+function toReportedStatus(node: string, status: NodeStatus): ReportedStatus {
+  return { term: 0, ...status, node };
 }
 
 /** How long a cached status stays valid, in milliseconds since it was requested. */
@@ -59,7 +61,7 @@ function cacheStatus(cluster: Cluster, node: string, response: Promise<NodeStatu
   const requestedNs = cluster.clock.nowNs();
   const store = (status: NodeStatus): void => {
     const latencyMs = (cluster.clock.nowNs() - requestedNs) / 1e6;
-    cached.set(node, { status: { term: 0, ...status, node }, requestedNs, latencyMs });
+    cached.set(node, { status: toReportedStatus(node, status), requestedNs, latencyMs });
   };
   Promise.resolve(response).then(store, () => cached.delete(node));
 }
@@ -90,9 +92,11 @@ export function awaitResponse<T>({ backend, clock }: Cluster, timeoutMs: number,
  * recently elected one wins.
  */
 export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<string | null> {
-  return cluster.inspectLeader === null
-    ? ((await leaderStatus(cluster, timeoutMs))?.node ?? null)
-    : cluster.inspectLeader();
+  if (cluster.inspectLeader !== null) {
+    return cluster.inspectLeader();
+  }
+  const status = await leaderStatus(cluster, timeoutMs);
+  return status?.node ?? null;
 }
 
 /** The status of the leader with the highest term or, without terms, the most recent claim. */
@@ -137,6 +141,7 @@ export async function awaitLeader(cluster: Cluster, timeoutMs: number): Promise<
  */
 const leaderSinceNs = new WeakMap<Cluster, Map<string, number>>();
 
+/** Updates `leaderSinceNs`, and returns a function that says since when a node claims to lead. */
 function trackLeaderClaims(cluster: Cluster, statuses: readonly (ReportedStatus | null)[]): (node: string) => number {
   const since = getOrCreate(leaderSinceNs, cluster, () => new Map<string, number>());
   for (const status of statuses) {

@@ -439,7 +439,10 @@ function instancesOf([name, dependency]: [string, Dependency]): readonly (readon
   // Without a port there is nothing to wait for, unless the user says what.
   const readiness = port === undefined ? { ready: { node: async () => {}, ...ready } } : {};
   const instance = { ...dependency, ...readiness, survives, instances: 1 };
-  return Array.from({ length: instances }, (_, index) => [instances === 1 ? name : `${name}-${index + 1}`, instance]);
+  if (instances === 1) {
+    return [[name, instance]];
+  }
+  return Array.from({ length: instances }, (_, index) => [`${name}-${index + 1}`, instance]);
 }
 
 export function isWorker({ program, port, instances }: Dependency): boolean {
@@ -477,14 +480,17 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
     const { PORT: _, ...shared } = system.environment?.(...args) ?? {};
     return { ...shared, ...dependency.environment?.(...args) };
   };
+  // The stub of an outside host is no part of the project, and would only be slowed by the modules
+  // that the nodes' environment preloads.
+  const isStub = node.includes('.');
+  const sharesEnvironment = dependency.program !== undefined && !isStub;
+
   return {
     addOns: system.addOns ?? [],
     optionalCommands: system.optionalCommands ?? [],
     ...dependency,
     port: dependency.port ?? system.port,
-    // The stub of an outside host is no part of the project, and would only be slowed by its
-    // preloaded modules.
-    ...(dependency.program !== undefined && !node.includes('.') && { environment }),
+    ...(sharesEnvironment && { environment }),
     ...(isSupervised(system, node) && { restart: 'on-failure' }),
     name: `${system.name}-${node}`,
     clients: {},

@@ -13,6 +13,9 @@ import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
  */
 export type StoredEnvironment = Readonly<Record<string, string | null | true>>;
 
+/** Stored in place of a value that may be a secret. */
+const withheld = true;
+
 const realEnv = process.env;
 /** The variables that user code has read, each with the first value that it saw. */
 const accessed = new Map<string, string | undefined>();
@@ -35,8 +38,12 @@ const nonSecretPattern = /^(?!.*\w{16})[\w .,:/=+-]{0,48}$/;
 
 /** The value that user code sees: the restored one if there is one, or else the real one. */
 function variableValue(name: string): string | undefined {
-  const stored = Object.hasOwn(restored, name) && !hostVariablePattern.test(name) ? restored[name] : true;
-  return stored === true ? realEnv[name] : (stored ?? undefined);
+  const isRestored = Object.hasOwn(restored, name) && !hostVariablePattern.test(name);
+  const stored = restored[name];
+  if (!isRestored || stored === withheld) {
+    return realEnv[name];
+  }
+  return stored === null ? undefined : stored;
 }
 
 function readVariable(name: string): string | undefined {
@@ -56,6 +63,7 @@ type Trap = (...args: never[]) => unknown;
  */
 export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const isUserVariable = (name: string, trap: Trap): boolean => {
+    // A separate target holds what its users have assigned, which is no input of the run.
     if (target !== realEnv) {
       return !(name in target);
     }
@@ -117,7 +125,7 @@ export function recordedEnvironment(): StoredEnvironment {
       return [name, null] as const;
     }
     const mayBeSecret = secretNamePattern.test(name) || !nonSecretPattern.test(value);
-    return [name, mayBeSecret ? true : value] as const;
+    return [name, mayBeSecret ? withheld : value] as const;
   });
   return Object.fromEntries(entries);
 }
@@ -129,11 +137,11 @@ export function recordedEnvironment(): StoredEnvironment {
 export function restoreEnvironment(stored: StoredEnvironment): readonly string[] {
   restored = stored;
   return Object.entries(stored).flatMap(([name, value]) => {
-    if (value !== true) {
-      return (realEnv[name] ?? null) === value ? [] : [`restored from the run: ${name} is ${value ?? 'not set'}`];
+    if (value === withheld) {
+      const warning = `warning: the run read the variable ${name}, which may be a secret and was not stored. Set it again`;
+      return name in realEnv ? [] : [warning];
     }
-    return name in realEnv
-      ? []
-      : [`warning: the run read the variable ${name}, which may be a secret and was not stored. Set it again`];
+    const currentValue = realEnv[name] ?? null;
+    return currentValue === value ? [] : [`restored from the run: ${name} is ${value ?? 'not set'}`];
   });
 }

@@ -125,7 +125,7 @@ export class TestedNode {
    */
   async #send<Result>(
     request: ApiRequest,
-    read: (response: ApiResponse, request: string, logged: LoggedRequest) => Result,
+    read: (response: ApiResponse, requestLine: string, logged: LoggedRequest) => Result,
   ): Promise<Result> {
     const logged: LoggedRequest = { method: request.method, outcome: 'unknown' };
     this.#requests?.push(logged);
@@ -142,20 +142,18 @@ export class TestedNode {
       throw new Refused(message, code);
     }
 
-    const { status } = outcome.value;
-    // A form that was accepted redirects with 302 or 303.
-    if (status < 500) {
-      logged.outcome = status < 300 || status === 302 || status === 303 ? 'succeeded' : 'rejected';
-    }
+    logged.outcome = outcomeOfStatus(outcome.value.status);
     return read(outcome.value, `${request.method} ${request.path}`, logged);
   }
 
-  readonly #jsonOf = <Body>(response: ApiResponse, request: string, logged: LoggedRequest): Body => {
+  /** Returns the body of a successful response, or throws as `post` describes. */
+  readonly #jsonOf = <Body>(response: ApiResponse, requestLine: string, logged: LoggedRequest): Body => {
     const { status, headers, body, isRaw } = response;
     if (status < 200 || status > 299) {
-      throw new ResponseError(request, status, body);
+      throw new ResponseError(requestLine, status, body);
     }
-    if (!isRaw || this.#requests === undefined) {
+    const isResultChecked = this.#requests !== undefined;
+    if (!isRaw || !isResultChecked) {
       return body as Body;
     }
 
@@ -166,12 +164,21 @@ export class TestedNode {
     }
 
     logged.outcome = 'unknown';
-    const start = JSON.stringify(String(body).slice(0, 60));
+    const excerpt = JSON.stringify(String(body).slice(0, 60));
     throw new ChaosError(
       'bad-response',
-      `${request}: status ${status}, but ${start} is not JSON; if that is intended, use node.request`,
+      `${requestLine}: status ${status}, but ${excerpt} is not JSON; if that is intended, use node.request`,
     );
   };
+}
+
+/** What a response's status says about the effect of its request. */
+function outcomeOfStatus(status: number): LoggedRequest['outcome'] {
+  if (status >= 500) {
+    return 'unknown';
+  }
+  const isRedirectAfterForm = status === 302 || status === 303;
+  return status < 300 || isRedirectAfterForm ? 'succeeded' : 'rejected';
 }
 
 /** The response to `TestedNode.request`. */
@@ -192,6 +199,7 @@ export interface HttpResponse<Body = unknown> {
 }
 
 function toHttpResponse<Body>({ status, headers = {}, body }: ApiResponse): HttpResponse<Body> {
+  // Each line is one cookie: `name=value`, and then its attributes after a semicolon.
   const cookies = headers['set-cookie']?.match(/^[^;\n]+/gm) ?? [];
   return { status, headers, cookie: cookies.join('; '), body: body as Body };
 }

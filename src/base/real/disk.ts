@@ -12,6 +12,7 @@ import { lockDirectory } from './directory-lock.ts';
  * error code, the operation and the path.
  */
 export function realDisk(root: string): Disk {
+  /** Calls `operate` with the real path, or fails through `done` if `path` is invalid. */
   const withPath = <T>(path: string, done: Callback<T>, operate: (file: string) => void): void => {
     const names = splitDiskPath(path);
     if (names.ok) {
@@ -108,20 +109,20 @@ function syncDirectory(directory: string, done: Callback<void>): void {
  */
 function createDiskFile(file: string, descriptor: number, durable = descriptor): DiskFile {
   let pendingCalls = 0;
-  let closed = false;
-  let onIdle = (): void => {};
+  /** The callback of `close`. Null while the file is open. */
+  let finishClose: SystemCallback | null = null;
 
   /** Makes a call unless the file is closed, and counts it while it is pending. */
   const run = <T>(operation: string, done: Callback<T>, start: (finish: SystemCallback<T>) => void): void => {
-    if (closed) {
+    if (finishClose !== null) {
       setImmediate(done, failure(new ChaosError('EBADF', `${operation} ${file}: the file is closed`)));
       return;
     }
     pendingCalls += 1;
     start((error, value) => {
       pendingCalls -= 1;
-      if (pendingCalls === 0) {
-        onIdle();
+      if (pendingCalls === 0 && finishClose !== null) {
+        closeDescriptors(descriptor, durable, finishClose);
       }
       done(error == null ? success(value as T) : failure(asChaosError(error, `${operation} ${file}`)));
     });
@@ -137,25 +138,27 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
     fdatasync: (done) => run('fdatasync', done, (finish) => fs.fdatasync(descriptor, finish)),
     close: (done) => {
       const finish = toSystemCallback(`close ${file}`, done);
-      if (closed) {
+      if (finishClose !== null) {
         setImmediate(finish, new ChaosError('EBADF', `close ${file}: the file is closed`));
         return;
       }
 
-      closed = true;
-      onIdle = () =>
-        fs.close(descriptor, (error) => {
-          if (durable === descriptor) {
-            finish(error);
-          } else {
-            fs.close(durable, (durableError) => finish(error ?? durableError));
-          }
-        });
+      finishClose = finish;
       if (pendingCalls === 0) {
-        onIdle();
+        closeDescriptors(descriptor, durable, finish);
       }
     },
   };
+}
+
+function closeDescriptors(descriptor: number, durable: number, finish: SystemCallback): void {
+  fs.close(descriptor, (error) => {
+    if (durable === descriptor) {
+      finish(error);
+    } else {
+      fs.close(durable, (durableError) => finish(error ?? durableError));
+    }
+  });
 }
 
 /** Reads until `bytes` is full or the file ends, retrying after short reads. */

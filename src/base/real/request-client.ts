@@ -72,6 +72,7 @@ function startCall(
   const context = `${request.method} ${request.path} at ${formatAddress(address)}`;
   const body = encodeBody(request);
 
+  // The response, an error, the timeout and the caller race to end the call. The first one counts.
   let settled = false;
   const settle = (outcome: Outcome<ApiResponse>): void => {
     if (settled) {
@@ -113,19 +114,8 @@ function startCall(
   );
 
   // Only an error before the connection is established proves that the request was not sent.
-  let connected = false;
-  httpRequest.on('socket', (socket: Socket) => {
-    // Wait for `connect` only on a new connection. A reused one never emits it again, so the
-    // listener would leak.
-    connected = !socket.connecting;
-    if (connected) {
-      return;
-    }
-    socket.once('connect', () => {
-      connected = true;
-    });
-  });
-  httpRequest.on('error', (error) => fail(connected ? connectionErrorCode(error) : 'connection-refused', error));
+  const hasConnected = watchConnection(httpRequest);
+  httpRequest.on('error', (error) => fail(hasConnected() ? connectionErrorCode(error) : 'connection-refused', error));
   httpRequest.on('response', (response) => {
     readBody(request.method, response, (outcome) => {
       if (outcome.ok) {
@@ -138,6 +128,22 @@ function startCall(
 
   httpRequest.end(body);
   return () => abort('connection-lost', 'the client was closed');
+}
+
+/** Returns a function that says whether the request's connection has been established. */
+function watchConnection(request: http.ClientRequest): () => boolean {
+  let hasConnected = false;
+  request.on('socket', (socket: Socket) => {
+    hasConnected = !socket.connecting;
+    // Wait for `connect` only on a new connection. A reused one never emits it again, so the
+    // listener would leak.
+    if (!hasConnected) {
+      socket.once('connect', () => {
+        hasConnected = true;
+      });
+    }
+  });
+  return () => hasConnected;
 }
 
 /**

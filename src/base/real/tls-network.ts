@@ -18,6 +18,13 @@ interface Credentials extends ValidityPeriod {
   readonly options: TlsOptions;
 }
 
+/** A connection, tracked so that it can be closed when a replaced certificate expires. */
+interface OpenConnection {
+  /** The certificates that this node used for the connection. */
+  readonly credentials: Credentials;
+  readonly end: () => void;
+}
+
 /**
  * Creates a `Network` that uses TLS 1.3. Both sides of a connection must present a certificate from
  * the same CA. Certificates identify nodes rather than hosts, so the caller must check `peerNames`
@@ -26,48 +33,7 @@ interface Credentials extends ValidityPeriod {
 export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   let current = loadCredentials(initial);
   const servers: Server[] = [];
-  /**
-   * The open connections, tracked so that they can be closed when a replaced certificate expires.
-   * Each entry holds the certificates that this node used for the connection, and a function that
-   * closes it.
-   */
-  const connections = new Set<{ readonly credentials: Credentials; readonly end: () => void }>();
-
-  /**
-   * Returns a function that starts TLS on an accepted TCP connection. The caller must limit the
-   * number of connections and how long each peer may take to authenticate.
-   */
-  const acceptor = (opened: (accepted: Socket, dataSocket: Socket) => void): ((accepted: Socket) => void) => {
-    // The TLS server does not say which TCP socket a TLS socket wraps, so the two are matched by
-    // the peer's address and port.
-    const handshakes = new Map<string, { readonly accepted: Socket; readonly credentials: Credentials }>();
-    const server = createServer({ ...serverOptions(current), requestCert: true, rejectUnauthorized: true });
-    servers.push(server);
-
-    server.on('secureConnection', (socket) => {
-      const handshake = handshakes.get(remoteEndpoint(socket));
-      if (handshake === undefined) {
-        socket.destroy();
-        return;
-      }
-      const connection = { credentials: handshake.credentials, end: () => socket.end() };
-      connections.add(connection);
-      socket.once('close', () => connections.delete(connection));
-      opened(handshake.accepted, socket);
-    });
-    server.on('tlsClientError', (_error, socket) => socket.destroy());
-
-    return (accepted) => {
-      const endpoint = remoteEndpoint(accepted);
-      handshakes.set(endpoint, { accepted, credentials: current });
-      accepted.once('close', () => {
-        if (handshakes.get(endpoint)?.accepted === accepted) {
-          handshakes.delete(endpoint);
-        }
-      });
-      server.emit('connection', accepted);
-    };
-  };
+  const connections = new Set<OpenConnection>();
 
   const network = socketNetwork({
     connect: (options) => {
@@ -75,7 +41,11 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
       return tlsConnect({ ...options, ...verification, checkServerIdentity: () => undefined });
     },
     readyEvent: 'secureConnect',
-    acceptor,
+    acceptor: (opened) => {
+      const server = createServer({ ...serverOptions(current), requestCert: true, rejectUnauthorized: true });
+      servers.push(server);
+      return createAcceptor(server, { currentCredentials: () => current, connections, opened });
+    },
     peerNames: (socket) => certificateNames((socket as TLSSocket).getPeerX509Certificate()),
     toError: (error, context) => {
       const { code, message } = asChaosError(error, context);
@@ -86,6 +56,7 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   // Outgoing connections are tracked here, and accepted ones by the acceptor.
   const connect: Network['connect'] = (address, events) => {
     const closed = (error: ChaosError | null): void => {
+      // After `end`, the socket calls this a second time. Only the first call is passed on.
       if (connections.delete(entry)) {
         events.closed(error);
       }
@@ -121,6 +92,52 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
         }
       }
     },
+  };
+}
+
+interface AcceptorOptions {
+  readonly currentCredentials: () => Credentials;
+  /** Holds each authenticated connection until it closes. */
+  readonly connections: Set<OpenConnection>;
+  /** Called with the TCP socket and its TLS wrapper once the peer has authenticated. */
+  readonly opened: (accepted: Socket, dataSocket: Socket) => void;
+}
+
+/**
+ * Returns a function that starts TLS on an accepted TCP connection. `server` does not listen, and
+ * only performs the handshakes. The caller must limit the number of connections and how long each
+ * peer may take to authenticate.
+ */
+function createAcceptor(
+  server: Server,
+  { currentCredentials, connections, opened }: AcceptorOptions,
+): (accepted: Socket) => void {
+  // The TLS server does not say which TCP socket a TLS socket wraps, so the two are matched by
+  // the peer's address and port.
+  const handshakes = new Map<string, { readonly accepted: Socket; readonly credentials: Credentials }>();
+
+  server.on('secureConnection', (socket) => {
+    const handshake = handshakes.get(remoteEndpoint(socket));
+    if (handshake === undefined) {
+      socket.destroy();
+      return;
+    }
+    const connection = { credentials: handshake.credentials, end: () => socket.end() };
+    connections.add(connection);
+    socket.once('close', () => connections.delete(connection));
+    opened(handshake.accepted, socket);
+  });
+  server.on('tlsClientError', (_error, socket) => socket.destroy());
+
+  return (accepted) => {
+    const endpoint = remoteEndpoint(accepted);
+    handshakes.set(endpoint, { accepted, credentials: currentCredentials() });
+    accepted.once('close', () => {
+      if (handshakes.get(endpoint)?.accepted === accepted) {
+        handshakes.delete(endpoint);
+      }
+    });
+    server.emit('connection', accepted);
   };
 }
 
@@ -165,6 +182,7 @@ function loadCredentials(options: TlsOptions): Credentials {
  * Parses all certificates in a PEM string. Throws if any of them is invalid or if there are none.
  */
 function parseCertificates(pem: string): readonly X509Certificate[] {
+  // Text without any certificate is parsed whole, so that the parser throws.
   const texts = pem.match(/-----BEGIN [^-]*CERTIFICATE-----[^-]+-----END [^-]*CERTIFICATE-----/g) ?? [pem];
   return texts.map((text) => new X509Certificate(text));
 }

@@ -67,12 +67,14 @@ async function abort(code: string, problem: string, remedy: string): Promise<voi
   kill();
 }
 
-let heartbeats = -1;
+let previousHeartbeats: number | null = null;
 /**
  * The time since the watched thread's last heartbeat. Counted in timer ticks, so a suspended or
- * starved process is not mistaken for an infinite loop.
+ * starved process is not mistaken for an infinite loop. `scaledMs` discounts the machine's load,
+ * and `rss` is the memory that was in use at that heartbeat.
  */
 let sinceHeartbeat = { ticks: 0, scaledMs: 0, rss: 0 };
+/** The memory in use before the watched code began. */
 let idleRss = process.memoryUsage.rss();
 
 for (;;) {
@@ -86,13 +88,13 @@ for (;;) {
     Atomics.load(counters, slots.watchedCalls) > 0 && Atomics.load(counters, slots.openInspectors) === 0;
   const isInspectionDue = isWatching && (sinceHeartbeat.ticks + 1) % ticksPerInspection === 0;
   const isCompiling = isInspectionDue && (await inspect()).isCompiling;
-  if (currentHeartbeats !== heartbeats || isCompiling) {
+  if (currentHeartbeats !== previousHeartbeats || isCompiling) {
     sinceHeartbeat = { ticks: 0, scaledMs: 0, rss };
   } else {
     sinceHeartbeat.ticks++;
     sinceHeartbeat.scaledMs += tickMs / Math.min(maxSlowdown, loadFactor());
   }
-  heartbeats = currentHeartbeats;
+  previousHeartbeats = currentHeartbeats;
 
   // One request to stop aborts blocked user code. Any other code takes two.
   const mustStop = stopRequests >= (isWatching ? 1 : 2);
@@ -100,15 +102,18 @@ for (;;) {
     await abort('interrupted', 'was interrupted while it blocked the event loop', yieldRemedy);
   }
 
+  const isLeaking = rss - sinceHeartbeat.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes;
+  // A heartbeat may have come during the inspection above.
+  const isStillBlocked = Atomics.load(counters, slots.heartbeats) === currentHeartbeats;
   if (!isWatching) {
     idleRss = rss;
-  } else if (rss - sinceHeartbeat.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes) {
+  } else if (isLeaking) {
     await abort(
       'out-of-memory',
       `was running when the process ran out of memory (${Math.round(rss / 2 ** 20)} MiB)`,
       'Look for a collection that grows without bound.',
     );
-  } else if (sinceHeartbeat.scaledMs >= timeoutMs && Atomics.load(counters, slots.heartbeats) === currentHeartbeats) {
+  } else if (sinceHeartbeat.scaledMs >= timeoutMs && isStillBlocked) {
     await abort('did-not-yield', `did not yield for ${timeoutMs / 1000} s`, yieldRemedy);
   }
 }

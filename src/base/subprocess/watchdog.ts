@@ -61,7 +61,9 @@ export function addNodeLocator(locate: () => string | undefined): void {
  * UsageError if the configured value is invalid.
  */
 export function yieldTimeoutMs(): number {
-  return parseDurationMs(process.env['RAFT_CHAOS_YIELD_TIMEOUT'] || '10s', 'RAFT_CHAOS_YIELD_TIMEOUT') || Infinity;
+  const timeoutMs = parseDurationMs(process.env['RAFT_CHAOS_YIELD_TIMEOUT'] || '10s', 'RAFT_CHAOS_YIELD_TIMEOUT');
+  // Zero turns the limit off.
+  return timeoutMs || Infinity;
 }
 
 export const yieldRemedy =
@@ -73,6 +75,7 @@ export function startWatchdog(parentFd: number | null): void {
     return;
   }
   config = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
+  // The watchdog's thread calls `activity` through the inspector, which sees only globals.
   Reflect.set(globalThis, Symbol.for('raft-chaos.activity'), activity);
 
   const tick = (): void => {
@@ -125,11 +128,13 @@ let exitGuards = 0;
  * the exit status to 2.
  */
 export function guardExit(): () => void {
-  if (exitGuards++ === 0) {
+  exitGuards++;
+  if (exitGuards === 1) {
     process.on('exit', onExit);
   }
   return () => {
-    if (--exitGuards === 0) {
+    exitGuards--;
+    if (exitGuards === 0) {
       process.off('exit', onExit);
     }
   };
@@ -137,6 +142,7 @@ export function guardExit(): () => void {
 
 function onExit(): void {
   const { actor, location } = activity();
+  // Without user code on the stack, it was not the user's call that ended the process.
   const error =
     location === ''
       ? new AbortedError('exited', 'the process exited before there was a verdict', {

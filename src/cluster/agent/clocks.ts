@@ -197,7 +197,8 @@ export class NodeClocks {
 
   async #findUncorrectedWait(watchMs: number): Promise<string | null> {
     if (this.#launcher.isStarted) {
-      return (await this.#launcher.request('clocks')) || null;
+      const description = await this.#launcher.request('clocks');
+      return description === '' ? null : description;
     }
     let wait = this.#skewedWait;
     for (let watchedMs = 0; wait === undefined && watchedMs < watchMs; watchedMs += pollIntervalMs) {
@@ -248,7 +249,8 @@ function applyChange(since: ClockShifts, { rate = 1 + since.monotonic.drift, jum
 
 /** Returns the shift that changes a clock's rate from now on without making it jump. */
 function withRate({ anchorNs, offsetNs, drift }: ClockShift, nowNs: number, rate: number): ClockShift {
-  return { anchorNs: nowNs, offsetNs: offsetNs + (drift === 0 ? 0 : (nowNs - anchorNs) * drift), drift: rate - 1 };
+  const gainedNs = drift === 0 ? 0 : (nowNs - anchorNs) * drift;
+  return { anchorNs: nowNs, offsetNs: offsetNs + gainedNs, drift: rate - 1 };
 }
 
 /** A helper process that reports the time using clock functions copied from another process. */
@@ -262,6 +264,7 @@ function startClockReader(): ClockReader {
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const queryTime = async (): Promise<NodeTime> => {
     child.stdin.write('\n');
+    // If the helper has exited, there is no line, and the wall clock is NaN.
     const { value = '' } = await lines.next();
     const [nowS = Number.NaN, wallS = Number.NaN] = value.split(' ').map(Number);
     return { nowNs: nowS * 1e9, wallMs: wallS * 1e3 };
@@ -272,8 +275,8 @@ function startClockReader(): ClockReader {
   const started = queryTime();
   return async (functions) => {
     await started;
-    const mapping = present(findVdsoMapping(child.pid ?? 0), 'the clock reader process must be running');
-    writeMemory(mapping, 0, functions);
+    const mapping = child.pid === undefined ? null : findVdsoMapping(child.pid);
+    writeMemory(present(mapping, 'the clock reader process must be running'), 0, functions);
     return queryTime();
   };
 }

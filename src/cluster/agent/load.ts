@@ -84,14 +84,16 @@ class ThreadWaits {
         return [];
       }
       const previous = this.#threads.get(name);
-      const recentCpuMs = times.cpuMs - (previous?.times.cpuMs ?? 0) + (previous?.recentCpuMs ?? 0) / 2;
+      const recentCpuMs =
+        previous === undefined ? times.cpuMs : times.cpuMs - previous.times.cpuMs + previous.recentCpuMs / 2;
       return [[name, { times, recentCpuMs }]];
     });
     threads.sort(([, a], [, b]) => b.recentCpuMs - a.recentCpuMs);
 
     // Only watched threads have a measurement. If they have all exited, take the former busiest.
-    const busiest = threads.find(([name]) => this.#watched.has(name))?.[0] ?? [...this.#watched.keys()][0] ?? '';
-    const worstMs = this.#watched.get(busiest)?.worstMs ?? null;
+    const candidates = [...threads.map(([name]) => name), ...this.#watched.keys()];
+    const busiest = candidates.map((name) => this.#watched.get(name)).find((watched) => watched !== undefined);
+    const worstMs = busiest?.worstMs ?? null;
 
     // Watch the busiest threads until the next call.
     this.#threads = new Map(threads);

@@ -21,7 +21,8 @@ const echoedPrefix = 'raft-chaos back ';
 /** In a round, all agents probe each other. `senders` are the addresses heard from so far. */
 interface ProbeRound {
   readonly senders: Set<string>;
-  onProbe: () => void;
+  /** Called after each probe that arrives. Absent until this agent takes part in the round. */
+  onProbe?: () => void;
 }
 
 /**
@@ -31,19 +32,6 @@ interface ProbeRound {
  */
 export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
   const rounds = new Map<number, ProbeRound>();
-  const getRound = (roundId: number): ProbeRound => {
-    let round = rounds.get(roundId);
-    if (round === undefined) {
-      round = { senders: new Set(), onProbe: () => undefined };
-      rounds.set(roundId, round);
-      for (const oldest of rounds.keys()) {
-        if (rounds.size > maxRounds) {
-          rounds.delete(oldest);
-        }
-      }
-    }
-    return round;
-  };
 
   const socket = createSocket('udp4', (datagram, sender) => {
     const text = datagram.toString('latin1');
@@ -56,16 +44,16 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
     }
     // A peer's probe may arrive before the controller has asked this agent to start the same probe
     // round. Record it anyway, creating the round if necessary.
-    const round = getRound(Number(text.slice(probePrefix.length)));
+    const round = getRound(rounds, Number(text.slice(probePrefix.length)));
     round.senders.add(sender.address);
-    round.onProbe();
+    round.onProbe?.();
   });
   socket.bind(probePort);
 
   return {
     probe: ({ round: roundId, peers, waitMs }) =>
       new Promise<void>((resolve) => {
-        const round = getRound(roundId);
+        const round = getRound(rounds, roundId);
         const send = () => {
           // `send` fails with EPERM if the packet filter drops the packet. This is expected.
           for (const peer of peers) {
@@ -86,11 +74,23 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
           clearInterval(resendTimer);
           resolve();
         }, waitMs);
+        // The probes of all peers may have arrived already.
         round.onProbe();
       }),
-    probeSenders: async ({ round }) => [...getRound(round).senders],
+    probeSenders: async ({ round }) => [...getRound(rounds, round).senders],
     echo: measureLink,
   };
+}
+
+/** Finds or creates a round. A new one displaces the oldest if there are too many. */
+function getRound(rounds: Map<number, ProbeRound>, roundId: number): ProbeRound {
+  const round = rounds.get(roundId) ?? { senders: new Set<string>() };
+  rounds.set(roundId, round);
+  if (rounds.size > maxRounds) {
+    const [oldestId] = rounds.keys();
+    rounds.delete(oldestId!);
+  }
+  return round;
 }
 
 /** Sends numbered messages to the agent at `address`, which echoes them. */

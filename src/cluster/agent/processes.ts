@@ -48,6 +48,9 @@ interface NodeProcess extends ProcessStat {
 /** The state in which a pause leaves a process: stopped by a signal, or by a tracer. */
 type StoppedState = 'T' | 't';
 
+/** The parent ID that `/proc` shows if the parent, such as the engine, is in another namespace. */
+const outsideParent = 0;
+
 const pollMs = 2;
 /**
  * How long to wait for a signal to take effect, in milliseconds. A process blocked on a slow disk
@@ -139,7 +142,7 @@ function listNodePids(proc: string): number[] {
   const processes = liveProcesses(proc);
   const main = mainProcess(processes);
   const belongsToNode = (process: NodeProcess): boolean => {
-    if (process.parent === 0) {
+    if (process.parent === outsideParent) {
       return process === main;
     }
     const parent = processes.find(({ pid }) => pid === process.parent);
@@ -233,7 +236,7 @@ function liveProcesses(proc: string): NodeProcess[] {
         return [];
       }
       const mounts = namespace(name, 'mnt');
-      if (stat.parent === 0 && namespace(name, 'net') !== network) {
+      if (stat.parent === outsideParent && namespace(name, 'net') !== network) {
         excludedMounts.add(mounts);
       }
       return [{ process: { pid: Number(name), ...stat }, mounts }];
@@ -250,7 +253,7 @@ function liveProcesses(proc: string): NodeProcess[] {
  * `docker exec`.
  */
 function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
-  const roots = processes.filter(({ parent }) => parent === 0);
+  const roots = processes.filter(({ parent }) => parent === outsideParent);
   roots.sort((a, b) => Number(a.startedTicks) - Number(b.startedTicks) || a.pid - b.pid);
   return roots[0] ?? null;
 }
@@ -260,7 +263,8 @@ function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState
   if (signal === 'SIGKILL' || signal === 'SIGTERM') {
     return true;
   }
-  return (signal === 'SIGSTOP') === (state === stoppedState);
+  const isStopped = state === stoppedState;
+  return signal === 'SIGSTOP' ? isStopped : !isStopped;
 }
 
 /**
@@ -274,12 +278,22 @@ function isFrozen(state: string, waitChannel: string | null): boolean {
   if ((state !== 'D' && state !== 'S') || waitChannel === null) {
     return false;
   }
-  return freezerFunctions.test(waitChannel) || (state === 'D' && interruptibleSleepFunctions.test(waitChannel));
+  const isFrozenMidSleep = state === 'D' && interruptibleSleepPrefixes.some((prefix) => waitChannel.startsWith(prefix));
+  return freezerFunctions.test(waitChannel) || isFrozenMidSleep;
 }
 
 const freezerFunctions = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b/;
-const interruptibleSleepFunctions =
-  /^((__)?futex_|hrtimer_nanosleep|do_nanosleep|ep_poll|do_epoll_wait|do_poll|do_select|do_sigtimedwait)/;
+const interruptibleSleepPrefixes = [
+  'futex_',
+  '__futex_',
+  'hrtimer_nanosleep',
+  'do_nanosleep',
+  'ep_poll',
+  'do_epoll_wait',
+  'do_poll',
+  'do_select',
+  'do_sigtimedwait',
+];
 
 /**
  * Returns the kernel function that a process is blocked in, or null if the kernel does not expose

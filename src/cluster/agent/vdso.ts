@@ -23,6 +23,7 @@ const architectures: Readonly<Partial<Record<string, Architecture>>> = {
     processor: 'x86-64',
     functions: ['__vdso_clock_gettime', '__vdso_gettimeofday', '__vdso_time'],
     jump: (distance) => {
+      // JMP: an opcode, and the distance from the end of the instruction.
       const bytes = Buffer.from([0xe9, 0, 0, 0, 0]);
       bytes.writeInt32LE(distance - bytes.length, 1);
       return bytes;
@@ -32,6 +33,7 @@ const architectures: Readonly<Partial<Record<string, Architecture>>> = {
     processor: 'arm64',
     functions: ['__kernel_clock_gettime', '__kernel_gettimeofday'],
     jump: (distance) => {
+      // B: an opcode in the upper 6 bits, and the distance in 4-byte words in the lower 26.
       const bytes = Buffer.alloc(4);
       bytes.writeUInt32LE(0x14000000 + ((distance >> 2) & 0x3ffffff));
       return bytes;
@@ -67,6 +69,7 @@ export interface PatchPart {
  * follows them.
  */
 const shiftsLength = 48;
+const codeAlignmentBytes = 64;
 
 /** Reads the vDSO from the agent's own memory, where it is unpatched. */
 export function readVdso(): Vdso {
@@ -80,7 +83,7 @@ export function readVdso(): Vdso {
   const { processor } = architecture;
   const code = readFileSync(`/app/machine-code/clock-${processor}.bin`);
   const { symbols, loadedEnd } = parseElf(image);
-  const freeOffset = Math.ceil(loadedEnd / 64) * 64;
+  const freeOffset = Math.ceil(loadedEnd / codeAlignmentBytes) * codeAlignmentBytes;
   if (freeOffset + code.length > image.length) {
     throw new ChaosError('no-clock-faults', `the kernel's vDSO has only ${image.length - freeOffset} unused bytes`);
   }
@@ -141,8 +144,9 @@ function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number
   // The symbol table's length is not recorded. The string table follows it directly, so read
   // symbols until the string table begins.
   for (let offset = symbolTable; offset < stringTable; offset += elf.symbol.sizeBytes) {
-    const name = stringTable + image.readUInt32LE(offset);
-    symbols.set(image.toString('latin1', name, image.indexOf(0, name)), readUint64(offset + elf.symbol.value));
+    const nameStart = stringTable + image.readUInt32LE(offset);
+    const nameEnd = image.indexOf(0, nameStart);
+    symbols.set(image.toString('latin1', nameStart, nameEnd), readUint64(offset + elf.symbol.value));
   }
   return { symbols, loadedEnd };
 }
@@ -157,12 +161,14 @@ interface VdsoMapping {
 /** Finds a process's vDSO mapping. Returns null if the process has exited or is 32-bit. */
 export function findVdsoMapping(pid: number): VdsoMapping | null {
   try {
+    // The line is `START-END ... [vdso]`. A 32-bit process has addresses of at most eight digits.
     const match = /^([0-9a-f]{9,})-([0-9a-f]+) .*\[vdso\]$/m.exec(readFileSync(`/proc/${pid}/maps`, 'latin1'));
     if (match === null) {
       return null;
     }
-    const start = Number.parseInt(match[1] ?? '', 16);
-    return { pid, start, length: Number.parseInt(match[2] ?? '', 16) - start };
+    const start = Number.parseInt(match[1]!, 16);
+    const end = Number.parseInt(match[2]!, 16);
+    return { pid, start, length: end - start };
   } catch {
     return null;
   }
@@ -195,21 +201,20 @@ export function isExecutingPatchArea({ code, freeOffset, jumps }: Vdso, { pid, s
   });
 }
 
-/** Returns each thread's instruction pointer. */
+/** Returns each thread's instruction pointer, or NaN for one that is running or has exited. */
 function instructionPointers(pid: number): number[] {
   return listOrEmpty(`/proc/${pid}/task`).map((thread) => {
     const fields = readOrEmpty(`/proc/${pid}/task/${thread}/syscall`).trim().split(' ');
-    return Number.parseInt(fields.at(-1) ?? '', 16);
+    return Number.parseInt(fields.at(-1)!, 16);
   });
 }
 
 /** Encodes three 64-bit integers for each clock. The drift has 32 bits after the binary point. */
 function encodeShifts({ wall, monotonic }: ClockShifts): Buffer {
   const bytes = Buffer.alloc(shiftsLength);
-  for (const [index, { anchorNs, offsetNs, drift }] of [wall, monotonic].entries()) {
-    bytes.writeBigInt64LE(BigInt(Math.round(anchorNs)), index * 24);
-    bytes.writeBigInt64LE(BigInt(Math.round(offsetNs)), index * 24 + 8);
-    bytes.writeBigInt64LE(BigInt(Math.round(drift * 2 ** 32)), index * 24 + 16);
+  const words = [wall, monotonic].flatMap(({ anchorNs, offsetNs, drift }) => [anchorNs, offsetNs, drift * 2 ** 32]);
+  for (const [index, word] of words.entries()) {
+    bytes.writeBigInt64LE(BigInt(Math.round(word)), 8 * index);
   }
   return bytes;
 }

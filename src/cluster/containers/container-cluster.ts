@@ -169,7 +169,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const metadata = await this.startPods();
     const { pods } = this.podSet;
     const addresses = await this.#exposePods();
-    const version = await this.#waitUntilReady(pods);
+    const version = await this.#waitForSystem(pods);
     this.#linkFaults = new AgentLinkFaults(pods);
 
     return {
@@ -252,8 +252,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
       const outbound = await link.request('outbound', {}).catch(() => []);
       return outbound.flatMap(({ host, port }): NodeConnection[] => {
         const peer = pods.find(({ addresses }) => Object.values(addresses).includes(host));
-        const to = peer?.node ?? nameOf(host);
-        return to === null || peer?.node === from ? [] : [{ from, to, port, isOutside: peer === undefined }];
+        if (peer !== undefined) {
+          return peer.node === from ? [] : [{ from, to: peer.node, port, isOutside: false }];
+        }
+        const outsideHost = nameOf(host);
+        return outsideHost === null ? [] : [{ from, to: outsideHost, port, isOutside: true }];
       });
     });
     return (await Promise.all(connections)).flat();
@@ -266,14 +269,16 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   async collect(directory: string, originNs = 0): Promise<void> {
     const originMs = this.clock.wallMs() - (this.clock.nowNs() - originNs) / 1e6;
     const isCreatedByHarness = existingNodesOf(this.system) === null;
+    // Containers that the harness did not create have files and output from before the run. Their
+    // old output is left out, and by default so are all their files.
+    const everyFile = /^/;
+    const keptByDefault = isCreatedByHarness ? everyFile : null;
+    const sinceS = isCreatedByHarness ? 0 : this.#createdAtS;
+
     await settleAll(
       this.podSet.pods.map(async (pod) => {
-        await pod.process.collect(join(directory, pod.node), {
-          // Containers that the harness did not create have files and output from before the run.
-          keep: programOf(this.system, pod.node).keepFiles ?? (isCreatedByHarness ? /^/ : null),
-          sinceS: isCreatedByHarness ? 0 : this.#createdAtS,
-          originMs,
-        });
+        const keep = programOf(this.system, pod.node).keepFiles ?? keptByDefault;
+        await pod.process.collect(join(directory, pod.node), { keep, sinceS, originMs });
       }),
     );
   }
@@ -326,15 +331,17 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   }
 
   /** Waits until the system is ready. Resolves to its version, or null if it reports none. */
-  async #waitUntilReady(pods: readonly Pod[]): Promise<string | null> {
+  async #waitForSystem(pods: readonly Pod[]): Promise<string | null> {
     const { system, clock, plan } = this;
-    await this.#waitForEach(pods.filter(({ node }) => workersOf(system).includes(node)));
+    await this.#waitForDependencyPods(pods.filter(({ node }) => workersOf(system).includes(node)));
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
-    const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'no node serves clients');
+    const readyNodes = await this.#waitForProgram(system, serving);
+    const { pod, tested } = present(readyNodes[0], 'no node serves clients');
 
     if (system.version === undefined) {
       return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
     }
+    // Inside `then`, an error that the user's function throws becomes a rejection.
     const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);
     const version = await withTimeout(clock, startupRequestTimeoutMs, response).catch(
       (thrown: Error) => `unknown: ${thrown.message}`,
@@ -346,14 +353,16 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /** Waits until the dependencies are ready. Called before the other nodes are created. */
   protected async waitForDependencies(): Promise<void> {
     await this.#exposePods();
-    await this.#waitForEach(this.podSet.pods);
+    await this.#waitForDependencyPods(this.podSet.pods);
   }
 
-  async #waitForEach(pods: readonly Pod[]): Promise<void> {
-    await Promise.all(pods.map((pod) => this.#waitForPods(programOf(this.system, pod.node), [pod])));
+  /** Waits for workers or other dependencies, each of which has its own conditions of readiness. */
+  async #waitForDependencyPods(pods: readonly Pod[]): Promise<void> {
+    await Promise.all(pods.map((pod) => this.#waitForProgram(programOf(this.system, pod.node), [pod])));
   }
 
-  async #waitForPods(system: SystemDefinition, pods: readonly Pod[]) {
+  /** Waits for pods that all run the program of `system`. Resolves to them and their handles. */
+  async #waitForProgram(system: SystemDefinition, pods: readonly Pod[]) {
     const nodes = pods.map((pod) => ({ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }));
     const throwIfStopped = () => this.podSet.throwIfStopped();
     await waitUntilReady({ system, plan: this.plan, nodes, throwIfStopped, log: this.options.log });
@@ -366,6 +375,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const addresses = await clientAddresses(this.#addressKind, this.podSet.pods, portOf);
     this.#clientAddresses?.close();
     this.#clientAddresses = addresses;
+    // A `stop` during the wait above could not close these addresses yet.
     if (this.podSet.isStopped) {
       addresses.close();
     }

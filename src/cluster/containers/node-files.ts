@@ -70,15 +70,12 @@ function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Bu
   let origins = '';
   let isLineStart = true;
   for (const frame of frames) {
-    const [prefix = '', submilliseconds = ''] =
-      timestampPrefix.exec(frame.toString('latin1', 0, maxTimestampBytes)) ?? [];
-    const timeMs = Date.parse(prefix.trim()) - originMs + Number(`0.${submilliseconds}`);
-    const text = frame.subarray(prefix.length);
+    const { timeNs, text } = parseFrame(frame, originMs);
     chunks.push(text);
 
     for (let start = 0; start < text.length; ) {
       if (isLineStart) {
-        origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;
+        origins += `${JSON.stringify({ time: timeNs })}\n`;
       }
       const end = text.indexOf('\n', start);
       isLineStart = end >= 0;
@@ -86,4 +83,15 @@ function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Bu
     }
   }
   return { log: Buffer.concat(chunks), 'origins.jsonl': origins };
+}
+
+/** Returns a frame's text and its time since `originMs`, which is NaN without a timestamp. */
+function parseFrame(frame: Buffer, originMs: number): { readonly timeNs: number; readonly text: Buffer } {
+  const match = timestampPrefix.exec(frame.toString('latin1', 0, maxTimestampBytes));
+  if (match === null) {
+    return { timeNs: Number.NaN, text: frame };
+  }
+  const [prefix, submilliseconds = '0'] = match;
+  const timeMs = Date.parse(prefix.trim()) - originMs + Number(`0.${submilliseconds}`);
+  return { timeNs: Math.round(timeMs * 1e6), text: frame.subarray(prefix.length) };
 }

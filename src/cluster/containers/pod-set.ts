@@ -130,6 +130,7 @@ export class PodSet<P extends Pod> {
     }
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the
     // process exited on its own before the signal arrived, so it may have crashed.
+    // A kill whose request failed may still have arrived.
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) {
       return null;
     }
@@ -137,15 +138,16 @@ export class PodSet<P extends Pod> {
     const { system, exitHandling } = this.#options;
     const handling = await exitHandling(node);
     if (handling !== 'crash') {
+      // This is no crash loop, so the node waits only as long as before a first restart.
       return handling === 'restart' ? 1 : null;
     }
 
     // It is a crash. After a failed liveness probe, the kubelet restarts even an unsupervised node.
     const output = await this.lastOutput(node).catch(() => '');
     const cause = await this.#exitCause(node, exitCode, signalled);
-    const mayRestart = isSupervised(system, node) && exitCode !== 0 && externalCauses[cause] === null;
-    const restart =
-      mayRestart || cause === 'liveness-probe' ? this.supervisor.nextRestart(node, performance.now()) : null;
+    const isOwnFailure = exitCode !== 0 && externalCauses[cause] === null;
+    const willRestart = (isOwnFailure && isSupervised(system, node)) || cause === 'liveness-probe';
+    const restart = willRestart ? this.supervisor.nextRestart(node, performance.now()) : null;
 
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
     for (const listener of this.crashListeners) {

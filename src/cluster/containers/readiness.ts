@@ -87,32 +87,16 @@ async function retryUntilReady({
   createError,
 }: ReadinessWait): Promise<void> {
   const deadline = loadScaledDeadline(timeoutMs);
-  let problem = 'no response yet';
-  let isWrongPort = false;
+  const attempts = new BackgroundAttempts(attempt);
   const startMs = performance.now();
   let nextLogMs = logIntervalMs;
-  let attemptState = 'failed' as 'ready' | 'pending' | 'failed';
 
   for (;;) {
     throwIfStopped();
-    // An attempt is not awaited, so that exits and the timeout are noticed while it hangs.
-    if (attemptState === 'failed') {
-      attemptState = 'pending';
-      Promise.resolve()
-        .then(attempt)
-        .then(
-          () => {
-            attemptState = 'ready';
-          },
-          (thrown: unknown) => {
-            problem = thrown instanceof Error ? thrown.message : String(thrown);
-            isWrongPort = thrown instanceof WrongPortError;
-            attemptState = 'failed';
-          },
-        );
-    }
+    attempts.startIfIdle();
     await new Promise((resolve) => setTimeout(resolve, pollMs));
-    if (attemptState === 'ready') {
+    const { state, problem, isWrongPort } = attempts;
+    if (state === 'ready') {
       return;
     }
 
@@ -134,12 +118,47 @@ async function retryUntilReady({
 }
 
 /**
+ * Makes one attempt at a time. Nobody awaits them, so that exits and the timeout are noticed while
+ * one hangs.
+ */
+class BackgroundAttempts {
+  state: 'idle' | 'pending' | 'ready' = 'idle';
+  /** Why the last attempt failed. */
+  problem = 'no response yet';
+  isWrongPort = false;
+  readonly #attempt: ReadinessWait['attempt'];
+
+  constructor(attempt: ReadinessWait['attempt']) {
+    this.#attempt = attempt;
+  }
+
+  startIfIdle(): void {
+    if (this.state === 'idle') {
+      void this.#run();
+    }
+  }
+
+  async #run(): Promise<void> {
+    this.state = 'pending';
+    try {
+      await Promise.resolve().then(this.#attempt);
+      this.state = 'ready';
+    } catch (thrown) {
+      this.problem = thrown instanceof Error ? thrown.message : String(thrown);
+      this.isWrongPort = thrown instanceof WrongPortError;
+      this.state = 'idle';
+    }
+  }
+}
+
+/**
  * Formats a timeout for an error message, adding the extra time waited if that is at least a
  * second.
  */
 function describeWait(timeoutMs: number, waitedMs: number): string {
   const extraS = Math.floor((waitedMs - timeoutMs) / 1000);
-  return `${timeoutMs / 1000} s${extraS > 0 ? ` and ${extraS} s more on this busy machine` : ''}`;
+  const timeout = `${timeoutMs / 1000} s`;
+  return extraS > 0 ? `${timeout} and ${extraS} s more on this busy machine` : timeout;
 }
 
 /**
@@ -160,17 +179,20 @@ async function notReadyError(
 ): Promise<ChaosError> {
   const hasExited = pods.some((pod) => describeNodeExit(pod, system) !== null);
   await Promise.all(pods.map(({ lifecycle }) => lifecycle.exitClassified));
-  const outputs = await Promise.all(
-    pods.map(async ({ node, process }) => {
-      const output = await process.lastOutput();
-      const failure = output === '' ? await process.launcherFailure?.() : null;
-      return failure == null ? `${node} printed: ${output || 'nothing'}` : `${node}: ${failure}`;
-    }),
-  );
+  const outputs = await Promise.all(pods.map(describeOutput));
   const message = `${summary}\n${outputs.join('\n')}`;
   return hasExited && code === 'node-not-up'
     ? new StartupExitError(message)
     : new ChaosError(code, message, { remedy: timeoutRemedy });
+}
+
+async function describeOutput({ node, process }: Pod): Promise<string> {
+  const output = await process.lastOutput();
+  if (output !== '') {
+    return `${node} printed: ${output}`;
+  }
+  const failure = await process.launcherFailure?.();
+  return failure ? `${node}: ${failure}` : `${node} printed: nothing`;
 }
 
 /** Thrown when a node is listening, but not on the address or port that its clients expect. */

@@ -14,7 +14,7 @@ import { writeError } from '../../base/errors.ts';
 export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: string) => string | null): Promise<void> {
   const chunks = archive[Symbol.asyncIterator]();
   try {
-    await extract(byteReader(chunks), mapPath);
+    await extract(new ByteReader(chunks), mapPath);
   } finally {
     // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes
     // would keep the connection open.
@@ -44,7 +44,8 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
       }
       longPath = kind === kinds.paxHeader ? (paxPath(content) ?? longPath) : cString(content);
     } else {
-      const target = kind === kinds.file || kind === kinds.oldFile ? mapPath(longPath ?? parsePath(header)) : null;
+      const isRegularFile = kind === kinds.file || kind === kinds.oldFile;
+      const target = isRegularFile ? mapPath(longPath ?? parsePath(header)) : null;
       longPath = null;
       if (!(await copy(reader, size, target))) {
         return;
@@ -60,48 +61,42 @@ const kinds = { file: '0', oldFile: '\0', paxHeader: 'x', gnuLongName: 'L' };
 /** The byte ranges of a header's fields. */
 const fields = { name: [0, 100], size: [124, 136], magic: [257, 262], prefix: [345, 500] } as const;
 
-interface ByteReader {
+/** Reads a stream in pieces of the caller's size, whatever the size of its chunks. */
+class ByteReader {
+  readonly #chunks: AsyncIterator<Buffer>;
+  #buffered: Buffer = Buffer.alloc(0);
+
+  constructor(chunks: AsyncIterator<Buffer>) {
+    this.#chunks = chunks;
+  }
+
   /** Reads exactly `size` bytes. Null if the stream ends first. */
-  readExactly(size: number): Promise<Buffer | null>;
+  async readExactly(size: number): Promise<Buffer | null> {
+    return (await this.#fillTo(size)) ? this.#take(size) : null;
+  }
+
   /** Reads between 1 and `maxBytes` bytes. Null at the end of the stream. */
-  readUpTo(maxBytes: number): Promise<Buffer | null>;
-}
+  async readUpTo(maxBytes: number): Promise<Buffer | null> {
+    return (await this.#fillTo(1)) ? this.#take(maxBytes) : null;
+  }
 
-function byteReader(chunks: AsyncIterator<Buffer>): ByteReader {
-  let buffered: Buffer = Buffer.alloc(0);
-  const refill = async (): Promise<boolean> => {
-    const next = await chunks.next();
-    if (next.done) {
-      return false;
+  /** Resolves to false if the stream ends before `minBytes` are buffered. */
+  async #fillTo(minBytes: number): Promise<boolean> {
+    while (this.#buffered.length < minBytes) {
+      const next = await this.#chunks.next();
+      if (next.done) {
+        return false;
+      }
+      this.#buffered = this.#buffered.length === 0 ? next.value : Buffer.concat([this.#buffered, next.value]);
     }
-    buffered = buffered.length === 0 ? next.value : Buffer.concat([buffered, next.value]);
     return true;
-  };
+  }
 
-  const split = (size: number): Buffer => {
-    const bytes = buffered.subarray(0, size);
-    buffered = buffered.subarray(size);
+  #take(maxBytes: number): Buffer {
+    const bytes = this.#buffered.subarray(0, maxBytes);
+    this.#buffered = this.#buffered.subarray(maxBytes);
     return bytes;
-  };
-
-  return {
-    readExactly: async (size) => {
-      while (buffered.length < size) {
-        if (!(await refill())) {
-          return null;
-        }
-      }
-      return split(size);
-    },
-    readUpTo: async (maxBytes) => {
-      while (buffered.length === 0) {
-        if (!(await refill())) {
-          return null;
-        }
-      }
-      return split(maxBytes);
-    },
-  };
+  }
 }
 
 /**
@@ -115,7 +110,10 @@ export async function withWriteError<T>(path: string, work: Promise<T>): Promise
   }
 }
 
-/** Copies one file from the archive. Returns false if the stream ends partway through the file. */
+/**
+ * Copies one file from the archive, or skips it if `target` is null. Returns false if the stream
+ * ends partway through the file.
+ */
 async function copy(reader: ByteReader, size: number, target: string | null): Promise<boolean> {
   const file = target === null ? null : await create(target);
   let remainingBytes = size;
@@ -181,9 +179,9 @@ function paxPath(content: Buffer): string | null {
       return null;
     }
     const record = content.toString('utf8', offset, offset + length - 1);
-    const [key, value] = record.slice(record.indexOf(' ') + 1).split(/=(.*)/s);
-    if (key === 'path' && value !== undefined) {
-      return value;
+    const assignment = record.slice(record.indexOf(' ') + 1);
+    if (assignment.startsWith('path=')) {
+      return assignment.slice('path='.length);
     }
     offset += length;
   }

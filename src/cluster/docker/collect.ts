@@ -35,10 +35,8 @@ export async function collectNode(
       }
     });
   } catch (thrown) {
-    throw asChaosError(
-      thrown,
-      `cannot collect logs and files from container ${containers.at(-1)?.id.slice(0, 12)}: ${engineMessage(thrown)}`,
-    );
+    const shortId = containers.at(-1)?.id.slice(0, 12);
+    throw asChaosError(thrown, `cannot collect logs and files from container ${shortId}: ${engineMessage(thrown)}`);
   }
 }
 
@@ -82,12 +80,16 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
     return match;
   }
 
+  // For a container that has never exited, the engine reports a time in the year 1.
   const previousExitS = Date.parse(State.FinishedAt) / 1000;
-  const since = State.Running && previousExitS > 0 ? { since: previousExitS } : {};
-  const text = await readText({ tail: tailLines.usual, ...since });
+  const isRestarted = State.Running && previousExitS > 0;
+  const text = await readText(
+    isRestarted ? { tail: tailLines.usual, since: previousExitS } : { tail: tailLines.usual },
+  );
   // After the cause, Go prints the stacks of all goroutines, and Rust the panics of other threads.
   const isStackDump = /^goroutine \d+ /m.test(text) || rustPanic.test(text);
-  const wholeDump = isStackDump ? await readText({ tail: tailLines.stackDump, since: startS, ...since }) : '';
+  const dumpSinceS = isRestarted ? previousExitS : startS;
+  const wholeDump = isStackDump ? await readText({ tail: tailLines.stackDump, since: dumpSinceS }) : '';
   const logs = lastLines(wholeDump || text);
   return State.OOMKilled && !State.Running ? `${logs}\n(killed by the kernel: out of memory)`.trim() : logs;
 }
@@ -112,10 +114,14 @@ async function readLogs(
   const streams: Output = { stdout: [], stderr: [] };
   // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for
   // stdout, 2 for stderr), three unused bytes, a four-byte length, and the text.
-  for (let offset = 0; offset + 8 <= log.length; ) {
-    const end = offset + 8 + log.readUInt32BE(offset + 4);
-    (log[offset] === 2 ? streams.stderr : streams.stdout).push(log.subarray(offset + 8, end));
-    offset = end;
+  const headerBytes = 8;
+  let offset = 0;
+  while (offset + headerBytes <= log.length) {
+    const stream = log[offset] === 2 ? streams.stderr : streams.stdout;
+    const textStart = offset + headerBytes;
+    const textEnd = textStart + log.readUInt32BE(offset + 4);
+    stream.push(log.subarray(textStart, textEnd));
+    offset = textEnd;
   }
   return streams;
 }

@@ -127,8 +127,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
     intervalMs: program.intervalMs,
   };
   const { images } = request;
-  const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
-  const settings = await containerSettings(plan, planned, imageOf(program, plan.options), image);
+  const settings = await containerSettings(plan, planned, imageOf(program, plan.options), builtImageOf(images, node));
   throwIfStopped();
   const container = await startNodeContainer(engine, {
     ...nodeOptions,
@@ -139,15 +138,16 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   const process = new NodeProcess({ node, control: agentControl(link, address, program.port), container, lifecycle });
 
   const upgrade = async (): Promise<string> => {
-    const image = system.administration?.upgradeTo ?? imageOf(system, plan.options);
-    const next = await containerSettings(plan, planned, image, images.upgrade);
+    const source = system.administration?.upgradeTo ?? imageOf(system, plan.options);
+    const upgradeSettings = await containerSettings(plan, planned, source, images.upgrade);
     const containerName = resourceName(runId, `${node}-upgrade-${lifecycle.startCount}`);
     const upgraded = await process.replace(async (previous) => {
       const data = await getDataArchive(previous);
-      return startNodeContainer(engine, { ...nodeOptions, containerName, settings: next, data });
+      return startNodeContainer(engine, { ...nodeOptions, containerName, settings: upgradeSettings, data });
     });
     const { Config, Image } = await upgraded.inspect();
-    return `${Config.Image} (${Image.slice(0, 19)})`;
+    const shortId = Image.slice(0, 'sha256:'.length + 12);
+    return `${Config.Image} (${shortId})`;
   };
 
   request.onPodCreated({
@@ -198,6 +198,13 @@ async function startPodAgent(
   return { id, link };
 }
 
+/** The image of a node or a dependency. Null if it has a container definition instead. */
+function builtImageOf(images: PodImages, node: string): BaseImage | null {
+  const dependencyImage = images.dependencies.get(node);
+  return dependencyImage === undefined ? images.node : dependencyImage;
+}
+
+/** The settings of the user's testcontainer if `image` is one, or else just the built image. */
 async function containerSettings(
   plan: ClusterInfo,
   node: NodeDescriptor,
@@ -321,11 +328,12 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
   const { node, agentId, files, settings } = options;
   const { host, archives } = settings;
   try {
-    const { create, files: launcher } = await withCommand(docker, options);
+    const { create, files: launcherFiles } = await withCommand(docker, options);
+    const variables = Object.entries(options.environment).map(([name, value]) => `${name}=${value}`);
     const container = await docker.createContainer({
       ...create,
       name: options.containerName,
-      Env: [...(create.Env ?? []), ...Object.entries(options.environment).map(([name, value]) => `${name}=${value}`)],
+      Env: [...(create.Env ?? []), ...variables],
       Labels: { ...options.labels, [labelNames.node]: node, [labelNames.role]: 'node' },
       HostConfig: {
         ...cgroup,
@@ -341,8 +349,8 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
     for (const { tar, target } of archives) {
       await container.putArchive(tar, { path: target });
     }
-    const hasData = await hasDataDirectory(container);
-    await container.putArchive(createArchive({ ...files, ...launcher }, hasData ? [] : [dataDirectory]), { path: '/' });
+    const missingDirectories = (await hasDataDirectory(container)) ? [] : [dataDirectory];
+    await container.putArchive(createArchive({ ...files, ...launcherFiles }, missingDirectories), { path: '/' });
     if (options.data != null) {
       await container.putArchive(options.data, { path: '/' });
     }

@@ -30,6 +30,8 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
   const labels = clusterLabels(`doctor-${clusterId.slice(0, 8)}`, clusterId);
   const name = (suffix: string) => `raft-chaos-doctor-${clusterId.slice(0, 8)}-${suffix}`;
 
+  // `check` takes a title, an action and a summary of its result. It yields null if the action
+  // fails.
   const engine = await check(
     'Docker engine',
     connectEngine,
@@ -91,6 +93,7 @@ async function checkPod(
 
   const { id: agentId, link } = agent;
   const startNode = async (kind: keyof InterceptedSyscalls, command: readonly string[]) => {
+    // The first disk request starts the helper that handles the intercepted system calls.
     await link.request('disk', { impairments: [] });
     return startNodeContainer(engine, {
       node,
@@ -161,6 +164,7 @@ async function checkRawSocket(link: AgentLink, address: string): Promise<string>
 
 const testJumpMs = 3_600_000;
 
+/** How long the program of `waitAfterJumpScript` may take before it counts as hung. */
 const wakeupMs = 10_000;
 
 /**
@@ -169,7 +173,11 @@ const wakeupMs = 10_000;
  */
 function waitAfterJumpScript(): string {
   const jumpedS = Math.round((Date.now() + testJumpMs / 2) / 1000);
-  return `$| = 1; select undef, undef, undef, 0.01 until time > ${jumpedS}; clock_nanosleep(0, (time + 1) * 1e9, 1); print "waited\\n"; sleep`;
+  const flushEveryPrint = '$| = 1';
+  const pollUntilJump = `select undef, undef, undef, 0.01 until time > ${jumpedS}`;
+  // The 0 is CLOCK_REALTIME, and the last 1 is TIMER_ABSTIME.
+  const sleepUntilNextSecond = 'clock_nanosleep(0, (time + 1) * 1e9, 1)';
+  return [flushEveryPrint, pollUntilJump, sleepUntilNextSecond, 'print "waited\\n"', 'sleep'].join('; ');
 }
 
 /**
@@ -179,6 +187,7 @@ function waitAfterJumpScript(): string {
 async function checkClockJump(link: AgentLink, container: Docker.Container): Promise<string> {
   await link.request('clocks', { since: unshiftedClocks, change: { jumpMs: testJumpMs } });
   const time = await link.request('time', {});
+  // A program that is not running has no time, and so fails this check.
   const aheadMs = (time?.wallMs ?? 0) - Date.now();
   if (Math.abs(aheadMs - testJumpMs) > testJumpMs / 10) {
     throw new ChaosError(
@@ -243,7 +252,8 @@ const resetTimeoutMs = 10_000;
  * as a reset, so a reset counts as success and a timeout as failure.
  */
 async function checkClientAccess(node: ClientTarget): Promise<string> {
-  const addresses = await clientAddresses('auto', [node], () => 1);
+  const closedPort = 1;
+  const addresses = await clientAddresses('auto', [node], () => closedPort);
   try {
     if (addresses.kind === 'container') {
       return `at the containers' own addresses, such as ${node.address}`;

@@ -65,10 +65,7 @@ export async function withLauncher(
     throw cannotLaunchError(`${create.Image} is built for ${Architecture}, and the Docker engine runs on ${Arch}`);
   }
 
-  const entrypoint = toArgv(create.Entrypoint ?? Config.Entrypoint);
-  // As in Docker, overriding the entrypoint also discards the image's default command.
-  const args = command ?? create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []);
-  const argv = [...entrypoint, ...toArgv(args)];
+  const argv = [...entrypointOf(create, Config), ...toArgv(command ?? commandOf(create, Config))];
   if (argv.length === 0) {
     throw cannotLaunchError(`${create.Image} has no entrypoint or command`);
   }
@@ -91,15 +88,21 @@ export async function withSchedule(
   const { Config } = await docker.getImage(create.Image ?? '').inspect();
   return {
     ...create,
-    Entrypoint: [
-      '/bin/sh',
-      '-c',
-      scheduleScript,
-      String(intervalMs / 1000),
-      ...toArgv(create.Entrypoint ?? Config.Entrypoint),
-    ],
-    Cmd: create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []),
+    Entrypoint: ['/bin/sh', '-c', scheduleScript, String(intervalMs / 1000), ...entrypointOf(create, Config)],
+    Cmd: commandOf(create, Config),
   };
+}
+
+type ImageConfig = Docker.ImageInspectInfo['Config'];
+
+function entrypointOf(create: Docker.ContainerCreateOptions, image: ImageConfig): readonly string[] {
+  return toArgv(create.Entrypoint ?? image.Entrypoint);
+}
+
+function commandOf(create: Docker.ContainerCreateOptions, image: ImageConfig): string[] {
+  // As in Docker, overriding the entrypoint also discards the image's default command.
+  const defaultCommand = create.Entrypoint === undefined ? image.Cmd : [];
+  return create.Cmd ?? defaultCommand;
 }
 
 const launcherExitCodes = { seccompRefused: 125, cannotExecute: 127 };
@@ -231,6 +234,7 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
     allow,
   ];
   const futexWaits = absoluteFutexCommands.flatMap((command) => when(isEqual, command, ...notifyIfTimeout));
+  // The second argument holds the command of `futex`, and the flags of a timer.
   const waits = [
     ...matchSyscalls(
       ['futex'],

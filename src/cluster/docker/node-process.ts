@@ -1,3 +1,10 @@
+// The faults of a node's process in Docker. An operation acts through the engine or through a
+// `ProcessControl`, and then waits until the node's `Lifecycle` shows the start or exit, which
+// node-watch.ts learns from the engine's events. Before it ends a process, it notes that in the
+// `Lifecycle`, so that the exit is not reported as a crash.
+//
+// Public operations take turns in a queue. Private methods assume that it is their caller's turn.
+
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
@@ -100,7 +107,7 @@ export class NodeProcess implements PodProcess {
       }
       this.#lifecycle.exitRequested = true;
       await this.#changeState('stop');
-      await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
+      await this.#waitForExit();
     });
   }
 
@@ -131,7 +138,7 @@ export class NodeProcess implements PodProcess {
       this.#shouldStayDown = false;
       this.#containers.push(next);
       this.#paused.clear();
-      await this.#lifecycle.waitUntil((lifecycle) => lifecycle.startCount > startCount, `${this.#node} has started`);
+      await this.#waitForStartAfter(startCount);
       return next;
     });
   }
@@ -194,7 +201,7 @@ export class NodeProcess implements PodProcess {
     if (this.#paused.has('freezer')) {
       await this.#changeState('unpause');
     }
-    await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
+    await this.#waitForExit();
   }
 
   async #resume(): Promise<void> {
@@ -220,7 +227,7 @@ export class NodeProcess implements PodProcess {
       }
       // The process is gone, but the engine has not reported its exit yet. Wait for that report
       // before starting the container again.
-      await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
+      await this.#waitForExit();
     }
 
     await this.#lifecycle.exitClassified;
@@ -234,7 +241,15 @@ export class NodeProcess implements PodProcess {
     await this.#powerOn();
     this.#paused.clear();
     await this.#changeState('start');
-    await this.#lifecycle.waitUntil((lifecycle) => lifecycle.startCount > startCount, `${this.#node} has started`);
+    await this.#waitForStartAfter(startCount);
+  }
+
+  #waitForExit(): Promise<void> {
+    return this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
+  }
+
+  #waitForStartAfter(earlierStarts: number): Promise<void> {
+    return this.#lifecycle.waitUntil(({ startCount }) => startCount > earlierStarts, `${this.#node} has started`);
   }
 
   async #powerOn(): Promise<void> {

@@ -47,6 +47,7 @@ export class ContainerProcess implements PodProcess {
   /** Waits for the agents, and finds out whether the pod has a DNS name. */
   async prepare(): Promise<void> {
     await this.#awaitAgents();
+    // A user's pod has been running for a while, so one lookup is enough.
     await this.#awaitDns(this.#pod.options.isOwned ? dnsTimeoutMs : 0);
   }
 
@@ -97,19 +98,25 @@ export class ContainerProcess implements PodProcess {
   async restart(): Promise<void> {
     const pod = this.#pod;
     const { lifecycle, options } = pod;
+    // Reading the count in the queue lets earlier kills and deletions finish first.
     const startCount = await this.#enqueue(async () => lifecycle.startCount);
     const hasStarted = () => (lifecycle.alive || lifecycle.startCount > startCount) && !isTerminating(pod.object);
     const isBackingOff = () => !lifecycle.alive && pod.status?.lastState.terminated !== undefined;
 
     await lifecycle.exitClassified;
-    // A new pod has no back-off. Only the harness's own pods are known to keep their data.
+    // Deleting the pod skips the kubelet's back-off. That is done only to the harness's own pods,
+    // because others may not keep their data.
     if (options.isOwned) {
-      await this.#enqueue(async () => isBackingOff() && this.#delete());
+      await this.#enqueue(async () => {
+        if (isBackingOff()) {
+          await this.#delete();
+        }
+      });
     } else if (isBackingOff()) {
       this.#log(`waiting for the kubelet to restart ${options.name}: its back-off doubles with each kill`);
     }
 
-    await this.#require(hasStarted, restartTimeoutMs, 'start');
+    await this.#waitOrThrow(hasStarted, restartTimeoutMs, 'start');
     await this.#awaitAgents();
     // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the
     // fault.
@@ -130,12 +137,13 @@ export class ContainerProcess implements PodProcess {
     const endMs = lifecycle.alive || Number.isNaN(exitMs) ? Infinity : exitMs + 1000;
     await logs.fetch().catch(() => undefined);
 
-    // Each line is a timestamp, a space and the text.
-    const lines = logs.lines
-      .slice(-maxSearchedLines)
-      .filter((line) => Date.parse(line.slice(0, line.indexOf(' '))) < endMs);
-    const text = lines.map((line) => line.slice(line.indexOf(' ') + 1)).join('');
-    return (pattern && lastMatch(text, pattern)) ?? lastLines(text);
+    const lines = logs.lines.slice(-maxSearchedLines).map(parseLogLine);
+    const output = lines
+      .filter(({ timeMs }) => timeMs < endMs)
+      .map(({ text }) => text)
+      .join('');
+    const matchingLine = pattern === undefined ? null : lastMatch(output, pattern);
+    return matchingLine ?? lastLines(output);
   }
 
   /**
@@ -143,12 +151,18 @@ export class ContainerProcess implements PodProcess {
    * a probe is suspected by the exit code.
    */
   async killCause(): Promise<ExitCause | null> {
-    const { reason, containerID, exitCode = -1 } = this.#pod.lastTermination ?? {};
+    const { lastTermination } = this.#pod;
+    if (lastTermination === undefined) {
+      return null;
+    }
+    const { reason, containerID, exitCode } = lastTermination;
     const { resources, livenessProbe, startupProbe } = this.#pod.options.container;
     if (reason === 'OOMKilled') {
       return resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
     }
-    const probe = this.#pod.startedIds.has(containerID) ? livenessProbe : (startupProbe ?? livenessProbe);
+
+    const hadPassedStartup = this.#pod.startedIds.has(containerID);
+    const probe = hadPassedStartup ? livenessProbe : (startupProbe ?? livenessProbe);
     return probe !== undefined && stoppedExitCodes.includes(exitCode) ? 'liveness-probe' : null;
   }
 
@@ -165,9 +179,7 @@ export class ContainerProcess implements PodProcess {
     }
     await agent.started;
     await copyData(directory, keep, (path, destinationOf) => {
-      // tar exits with 1 if a file changes while it is read.
-      const script = `test ! -e ${path} || tar -c --ignore-failed-read -C ${dirname(path)} ${basename(path)} || test $? = 1`;
-      const args = agent.execArgs(['sh', '-c', script]);
+      const args = agent.execArgs(['sh', '-c', archiveScript(path)]);
       return options.kubectl.read(args, (archive) => untar(archive, destinationOf), { timeoutMs: copyTimeoutMs });
     });
   }
@@ -178,8 +190,12 @@ export class ContainerProcess implements PodProcess {
     const target = { address: pod.address, port: this.#port, waitMs: connectTimeoutMs };
     // The network agent sees no process, but can try the port.
     const inspection =
-      (await pod.requestOf('process', 'observe', target)) ?? (await pod.requestOf('network', 'observe', target));
-    return { ...observationOf(inspection ?? { process: null, connection: 'timeout' }, pod.lifecycle), startCount };
+      (await pod.requestWhenStarted('process', 'observe', target)) ??
+      (await pod.requestWhenStarted('network', 'observe', target));
+    // If neither agent responds, the pod is gone.
+    const observation = observationOf(inspection ?? { process: null, connection: 'timeout' }, pod.lifecycle);
+    // The kubelet may have restarted the node during the requests, so report the earlier count.
+    return { ...observation, startCount };
   }
 
   async #kill(): Promise<void> {
@@ -191,7 +207,7 @@ export class ContainerProcess implements PodProcess {
     // The agent dies with the process, so its response may never come.
     lifecycle.kill = Promise.resolve(true);
     await this.#signal('SIGKILL');
-    await this.#require(hasExited, statusTimeoutMs, 'exit');
+    await this.#waitOrThrow(hasExited, statusTimeoutMs, 'exit');
   }
 
   async #delete(): Promise<void> {
@@ -207,11 +223,11 @@ export class ContainerProcess implements PodProcess {
     void pod.logs.follow(statusTimeoutMs);
     pod.deletedUid = uid;
     await pod.options.kubectl.run(['delete', `pod/${name}`, '--wait=false', '--ignore-not-found']);
-    await this.#require(() => pod.object?.metadata.uid !== uid, timeoutMs, 'be deleted');
+    await this.#waitOrThrow(() => pod.object?.metadata.uid !== uid, timeoutMs, 'be deleted');
   }
 
   #signal(signal: NodeSignal): Promise<unknown> {
-    return this.#pod.requestOf('process', 'signal', { signal });
+    return this.#pod.requestWhenStarted('process', 'signal', { signal });
   }
 
   /**
@@ -236,13 +252,13 @@ export class ContainerProcess implements PodProcess {
       return;
     }
     const isPublished = async () =>
-      (await pod.requestOf('network', 'lookup', { host: `${hostname}.${subdomain}` })) === pod.address;
+      (await pod.requestWhenStarted('network', 'lookup', { host: `${hostname}.${subdomain}` })) === pod.address;
     if (await pod.options.watch.until(isPublished, timeoutMs)) {
       this.#publishedAddress = pod.address;
     }
   }
 
-  async #require(isReached: () => boolean, timeoutMs: number, event: string): Promise<void> {
+  async #waitOrThrow(isReached: () => boolean, timeoutMs: number, event: string): Promise<void> {
     const { watch, name } = this.#pod.options;
     if (await watch.until(isReached, timeoutMs)) {
       return;
@@ -255,4 +271,17 @@ export class ContainerProcess implements PodProcess {
       },
     );
   }
+}
+
+/** Each line of a pod's log is a timestamp, a space and the text. */
+function parseLogLine(line: string): { readonly timeMs: number; readonly text: string } {
+  const spaceIndex = line.indexOf(' ');
+  return { timeMs: Date.parse(line.slice(0, spaceIndex)), text: line.slice(spaceIndex + 1) };
+}
+
+/** A shell script that prints a tar archive of `path`, or nothing if that does not exist. */
+function archiveScript(path: string): string {
+  const tar = `tar -c --ignore-failed-read -C ${dirname(path)} ${basename(path)}`;
+  // tar exits with 1 if a file changes while it is read, which is no failure here.
+  return `test ! -e ${path} || ${tar} || test $? = 1`;
 }

@@ -36,6 +36,8 @@ export const idleTimeoutMs = 30_000;
 const heartbeatIntervalMs = 3000;
 /** Includes pulling the image. */
 const startTimeoutMs = 180_000;
+/** How long kubectl gets to exit by itself after the agent's input is closed. */
+const exitTimeoutMs = 5000;
 const maxAttempts = 3;
 const namePrefix = 'raft-chaos-';
 
@@ -53,7 +55,8 @@ export class EphemeralAgent {
   link: AgentLink | null = null;
   readonly #context: AgentContext;
   readonly #pod: PodObject['metadata'];
-  #name = '';
+  /** The container of the latest attempt to start. */
+  #containerName = '';
   #isClosed = false;
 
   constructor(context: AgentContext, pod: PodObject, role: AgentRole) {
@@ -69,7 +72,7 @@ export class EphemeralAgent {
 
   /** The arguments with which kubectl runs a command in the agent's container. */
   execArgs(command: readonly string[], flags: readonly string[] = []): string[] {
-    return ['exec', this.#pod.name, `--container=${this.#name}`, ...flags, '--', ...command];
+    return ['exec', this.#pod.name, `--container=${this.#containerName}`, ...flags, '--', ...command];
   }
 
   /**
@@ -91,7 +94,7 @@ export class EphemeralAgent {
     for (let attempt = 1; !this.#isClosed; attempt++) {
       try {
         await this.#addContainer(role);
-        this.link = await this.#attach();
+        this.link = await this.#connectWithRetries();
         if (this.#isClosed) {
           await this.close();
         }
@@ -110,35 +113,45 @@ export class EphemeralAgent {
   async #addContainer(role: AgentRole): Promise<void> {
     const { kubectl, watch, agentImage } = this.#context;
     const { name: pod, uid } = this.#pod;
-    this.#name = `${namePrefix}${role.kind}-${randomBytes(3).toString('hex')}`;
+    this.#containerName = `${namePrefix}${role.kind}-${randomBytes(3).toString('hex')}`;
     // With the UID, the patch fails if another pod has taken the name.
-    const patch = { metadata: { uid }, spec: { ephemeralContainers: [agentContainer(this.#name, agentImage, role)] } };
+    const patch = {
+      metadata: { uid },
+      spec: { ephemeralContainers: [agentContainer(this.#containerName, agentImage, role)] },
+    };
     await kubectl
       .run(['patch', `pod/${pod}`, '--subresource=ephemeralcontainers', `--patch=${JSON.stringify(patch)}`])
       .catch((error: Error) => Promise.reject(podSecurityError(error, kubectl) ?? error));
 
-    const isRunning = (): boolean => {
-      if (watch.pods.get(pod)?.metadata.uid !== uid) {
-        throw this.#startError('the pod was deleted');
-      }
-      throwIfUnpullable(this.#state, agentImage);
-      const { running, waiting, terminated } = this.#state;
-      const failure = terminated ?? (waiting?.reason?.endsWith('Error') ? waiting : undefined);
-      if (failure !== undefined) {
-        throw this.#startError(failure.message ?? failure.reason);
-      }
-      return running !== undefined;
-    };
-    if (!(await watch.until(isRunning, startTimeoutMs))) {
+    if (!(await watch.until(() => this.#isContainerRunning(), startTimeoutMs))) {
       throw this.#startError('timed out');
     }
   }
 
+  /** Returns false while the container is starting, and throws if it has failed to. */
+  #isContainerRunning(): boolean {
+    const { watch, agentImage } = this.#context;
+    if (watch.pods.get(this.#pod.name)?.metadata.uid !== this.#pod.uid) {
+      throw this.#startError('the pod was deleted');
+    }
+    throwIfUnpullable(this.#state, agentImage);
+
+    const { running, waiting, terminated } = this.#state;
+    if (terminated !== undefined) {
+      throw this.#startError(terminated.message ?? terminated.reason);
+    }
+    if (waiting?.reason?.endsWith('Error')) {
+      throw this.#startError(waiting.message ?? waiting.reason);
+    }
+    return running !== undefined;
+  }
+
   /** Attaching may fail for a moment after the container is reported as running. */
-  async #attach(): Promise<AgentLink> {
+  async #connectWithRetries(): Promise<AgentLink> {
     for (let attempt = 1; ; attempt++) {
       const link = this.#connect();
       try {
+        // Any reply proves that the connection works.
         await link.request('load', {});
         return link;
       } catch (error) {
@@ -153,7 +166,7 @@ export class EphemeralAgent {
 
   #connect(): AgentLink {
     const { kubectl } = this.#context;
-    const child = kubectl.spawn(['attach', this.#pod.name, `--container=${this.#name}`, '--stdin', '--quiet']);
+    const child = kubectl.spawn(['attach', this.#pod.name, `--container=${this.#containerName}`, '--stdin', '--quiet']);
     const heartbeats = setInterval(() => child.stdin.write('\n'), heartbeatIntervalMs);
     const exited = once(child, 'close')
       .catch(() => undefined)
@@ -174,7 +187,7 @@ export class EphemeralAgent {
       },
       close: async () => {
         await connection.close();
-        await Promise.race([exited, sleep(5000, null, { ref: false })]);
+        await Promise.race([exited, sleep(exitTimeoutMs, null, { ref: false })]);
         endCall(child);
       },
     };
@@ -182,12 +195,12 @@ export class EphemeralAgent {
 
   get #state(): ContainerStatus['state'] {
     const statuses = this.#context.watch.pods.get(this.#pod.name)?.status.ephemeralContainerStatuses;
-    return statuses?.find(({ name }) => name === this.#name)?.state ?? {};
+    return statuses?.find(({ name }) => name === this.#containerName)?.state ?? {};
   }
 
   #startError(reason = 'it exited'): ChaosError {
     return new ChaosError('not-started', `the agent of ${this.#pod.name} failed to start: ${reason}`, {
-      remedy: `See \`kubectl describe\` and \`kubectl logs --container ${this.#name}\` of that pod.`,
+      remedy: `See \`kubectl describe\` and \`kubectl logs --container ${this.#containerName}\` of that pod.`,
     });
   }
 }
@@ -224,11 +237,10 @@ function podSecurityError({ message }: Error, { context, namespace }: Kubectl): 
     return null;
   }
   const label = 'pod-security.kubernetes.io/enforce=privileged';
+  const command = `kubectl --context ${context} label --overwrite namespace ${namespace} ${label}`;
   return new ChaosError(
     'pod-security',
     `the pod security level of ${namespace} is ${level}, which forbids the agents' NET_ADMIN and SYS_PTRACE`,
-    {
-      remedy: `Use a namespace for tests, and run \`kubectl --context ${context} label --overwrite namespace ${namespace} ${label}\`.`,
-    },
+    { remedy: `Use a namespace for tests, and run \`${command}\`.` },
   );
 }

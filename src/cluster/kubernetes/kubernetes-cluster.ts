@@ -39,6 +39,8 @@ interface KubernetesPod extends Pod {
 const podTimeoutMs = 180_000;
 /** A wait for a pod is logged once it has taken this long. */
 const slowPodMs = 10_000;
+/** The agents of a dead run exit once they are idle. The rest is time for the kubelet's report. */
+const abandonedAgentTimeoutMs = idleTimeoutMs + 10_000;
 
 /**
  * A cluster of Kubernetes pods: those that the system names, or else a new StatefulSet of built-in
@@ -152,13 +154,16 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   #checkExisting(name: string): void {
     const pod = this.#objectOf(name);
     if (pod === undefined) {
+      const suggestion = didYouMean(name, [...this.#watch.pods.keys()]);
       throw new UsageError('bad-system', `${this.#target} has no pod ${name}`, {
-        remedy: `${didYouMean(name, [...this.#watch.pods.keys()])}Deploy the system, or correct \`pods\` in its module.`,
+        remedy: `${suggestion}Deploy the system, or correct \`pods\` in its module.`,
       });
     }
     // This throws if faults cannot be confined to the container.
     targetContainer(pod, this.#existing?.containerName);
-    if (this.pods === null || keepsName(pod) || !targetNodes(this, 'delete-pod').includes(name)) {
+
+    const mayBeDeleted = this.pods !== null && targetNodes(this, 'delete-pod').includes(name);
+    if (!mayBeDeleted || keepsName(pod)) {
       return;
     }
     throw new UsageError('bad-nemesis', `nemesis delete-pod: nothing would create a pod named ${name} again`, {
@@ -175,20 +180,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   /** Waits until the node's container has started, and the agents of an earlier run have exited. */
   async #awaitPod(node: string): Promise<void> {
     const name = this.#podName(node);
-    const hasStarted = (): boolean => {
-      const pod = this.#objectOf(node);
-      if (pod === undefined || isTerminating(pod)) {
-        return false;
-      }
-      const container = targetContainer(pod, this.#existing?.containerName);
-      const status = pod.status.containerStatuses?.find((candidate) => candidate.name === container.name);
-      if (this.#existing !== null) {
-        return status?.state.running !== undefined;
-      }
-      throwIfUnpullable(status?.state ?? {}, container.image);
-      return status?.containerID !== undefined;
-    };
-
+    const hasStarted = () => this.#hasContainerStarted(node);
     const describe = () => `the pod ${name} is not running: ${describePending(this.#objectOf(node))}`;
     if (!(await this.#watch.until(hasStarted, slowPodMs))) {
       this.options.log(`${describe()} (waiting ${podTimeoutMs / 1000} s)`);
@@ -197,12 +189,27 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       throw new ChaosError('not-started', describe(), { remedy: 'See `kubectl get events` in its namespace.' });
     }
 
-    if (await this.#watch.until(() => !hasAgent(this.#objectOf(node)), idleTimeoutMs + 10_000)) {
+    if (await this.#watch.until(() => !hasAgent(this.#objectOf(node)), abandonedAgentTimeoutMs)) {
       return;
     }
     throw new ChaosError('not-started', `another run is testing the pod ${name}`, {
       remedy: 'Wait until it has ended.',
     });
+  }
+
+  /** A user's container must be running. One that the harness deployed may have exited again. */
+  #hasContainerStarted(node: string): boolean {
+    const pod = this.#objectOf(node);
+    if (pod === undefined || isTerminating(pod)) {
+      return false;
+    }
+    const container = targetContainer(pod, this.#existing?.containerName);
+    const status = pod.status.containerStatuses?.find((candidate) => candidate.name === container.name);
+    if (this.#existing !== null) {
+      return status?.state.running !== undefined;
+    }
+    throwIfUnpullable(status?.state ?? {}, container.image);
+    return status?.containerID !== undefined;
   }
 
   async #attach(node: string, images: ClusterImages): Promise<KubernetesPod> {
@@ -226,7 +233,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     this.podSet.links.set(node, tracker);
 
     const { port, keepFiles } = programOf(this.system, node);
-    if (keepFiles !== undefined && keepFiles.source !== '^$' && tracker.dataMounts.length === 0) {
+    // The pattern /^$/ is how a system asks to keep no files.
+    const wantsFiles = keepFiles !== undefined && keepFiles.source !== '^$';
+    if (wantsFiles && tracker.dataMounts.length === 0) {
       this.options.log(`keepFiles matches nothing in ${name}: it has no whole volume in /data`);
     }
 
@@ -283,5 +292,6 @@ function describePod(pod: PodObject | undefined): string {
     return 'no pod';
   }
   const { metadata, spec, status } = pod;
-  return `pod ${metadata.uid.slice(0, 8)} ${status.podIP === undefined ? 'pending' : `at ${status.podIP} on ${spec.nodeName}`}`;
+  const placement = status.podIP === undefined ? 'pending' : `at ${status.podIP} on ${spec.nodeName}`;
+  return `pod ${metadata.uid.slice(0, 8)} ${placement}`;
 }

@@ -35,6 +35,12 @@ export interface TrackerOptions extends AgentContext {
 export const statusTimeoutMs = 30_000;
 /** Output is fetched before the kubelet can rotate it away. */
 const logIntervalMs = 20_000;
+/** A time before any output. */
+const longAgo = new Date(1000);
+/** Stands for the UID while no pod has the name. */
+const noPodUid = '';
+/** The codes with which a request may fail because the agent or its target has just died. */
+const agentDeathCodes = new Set<string | undefined>(['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed']);
 
 /**
  * Follows the pods of one name: turns their states into the starts and exits of a node, keeps
@@ -51,10 +57,8 @@ export class PodTracker implements AgentLink {
   readonly startedIds = new Set<string | undefined>();
   /** The UID of the pod that the harness has deleted last. */
   deletedUid: string | null = null;
-  /**
-   * The containers whose exits are handled. Includes undefined, for a state without a container.
-   */
-  readonly #exitedIds = new Set<string | undefined>([undefined]);
+  /** The containers whose exits have been handled. */
+  readonly #exitedIds = new Set<string>();
   readonly #logTimer: NodeJS.Timeout;
   #running: { readonly containerId: string; readonly uid: string } | null = null;
   #uid: string | undefined;
@@ -64,10 +68,11 @@ export class PodTracker implements AgentLink {
     const { kubectl, watch, name, container, isOwned } = options;
     this.options = options;
     // The output and the last exit of a user's pod from before the run are left out.
-    this.logs = new PodLogs(kubectl, name, container.name, isOwned ? new Date(1000) : new Date());
+    this.logs = new PodLogs(kubectl, name, container.name, isOwned ? longAgo : new Date());
     this.#logTimer = setInterval(() => this.logs.fetch().catch(() => undefined), logIntervalMs);
-    if (!isOwned) {
-      this.#exitedIds.add(this.status?.lastState.terminated?.containerID);
+    const earlierContainerId = this.status?.lastState.terminated?.containerID;
+    if (!isOwned && earlierContainerId !== undefined) {
+      this.#exitedIds.add(earlierContainerId);
     }
     watch.listeners.push(() => this.#update());
     this.#update();
@@ -97,8 +102,9 @@ export class PodTracker implements AgentLink {
     op: Op,
     params: AgentCalls[Op]['params'],
   ): Promise<AgentCalls[Op]['result']> {
+    // Only the process agent sees the node's threads, so it measures the load if it is connected.
     const kind = op === 'load' && this.agents.get('process')?.link ? 'process' : 'network';
-    const result = await this.#send(this.agents.get(kind), op, params);
+    const result = await this.#sendUnlessGone(this.agents.get(kind), op, params);
     if (result !== undefined) {
       return result;
     }
@@ -112,10 +118,14 @@ export class PodTracker implements AgentLink {
    * Waits for the agent to start. Resolves to undefined if its container or pod is gone, or goes
    * away before the response.
    */
-  async requestOf<Op extends AgentOperation>(kind: AgentRole['kind'], op: Op, params: AgentCalls[Op]['params']) {
+  async requestWhenStarted<Op extends AgentOperation>(
+    kind: AgentRole['kind'],
+    op: Op,
+    params: AgentCalls[Op]['params'],
+  ) {
     const agent = this.agents.get(kind);
     await agent?.started;
-    return this.#send(agent, op, params);
+    return this.#sendUnlessGone(agent, op, params);
   }
 
   relay(): ReturnType<AgentLink['relay']> {
@@ -128,15 +138,17 @@ export class PodTracker implements AgentLink {
     await Promise.all([this.#closeAgent('network'), this.#closeAgent('process')]);
   }
 
-  async #send<Op extends AgentOperation>(agent: EphemeralAgent | undefined, op: Op, params: AgentCalls[Op]['params']) {
+  async #sendUnlessGone<Op extends AgentOperation>(
+    agent: EphemeralAgent | undefined,
+    op: Op,
+    params: AgentCalls[Op]['params'],
+  ) {
     try {
       return await agent?.link?.request(op, params);
     } catch (error) {
       // An agent dies before the kubelet reports the reason. Measurements of the load cannot wait
       // for that.
-      const mayHaveDied =
-        op !== 'load' &&
-        ['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed'].includes(errorCode(error) ?? '');
+      const mayHaveDied = op !== 'load' && agentDeathCodes.has(errorCode(error));
       if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, statusTimeoutMs))) {
         return undefined;
       }
@@ -148,7 +160,7 @@ export class PodTracker implements AgentLink {
     if (this.#isClosed) {
       return;
     }
-    const uid = this.object?.metadata.uid ?? '';
+    const uid = this.object?.metadata.uid ?? noPodUid;
     this.#updateLifecycle(uid);
     this.#updateAgents(uid);
   }
@@ -157,13 +169,15 @@ export class PodTracker implements AgentLink {
     const { status } = this;
     // A process may have started and exited between two states.
     for (const termination of [status?.lastState.terminated, status?.state.terminated]) {
-      if (this.#exitedIds.has(termination?.containerID)) {
-        continue;
+      const exitedId = termination?.containerID;
+      if (exitedId !== undefined && !this.#exitedIds.has(exitedId)) {
+        this.#setRunning(exitedId, uid);
+        this.#handleExit(termination);
       }
-      this.#setRunning(termination?.containerID, uid);
-      this.#handleExit(termination);
     }
-    this.#setRunning(status?.state.running && status.containerID, uid);
+
+    const runningId = status?.state.running ? status.containerID : undefined;
+    this.#setRunning(runningId, uid);
     if (status?.started) {
       this.startedIds.add(status.containerID);
     }
@@ -172,8 +186,8 @@ export class PodTracker implements AgentLink {
   #updateAgents(uid: string): void {
     const { object } = this;
     // A finished pod still shows its address, which another pod may have by now.
-    const isActive = ['Pending', 'Running'].includes(object?.status.phase ?? '');
-    const address = (isActive && object?.status.podIP) || noAddress;
+    const isActive = object?.status.phase === 'Pending' || object?.status.phase === 'Running';
+    const address = isActive && object.status.podIP ? object.status.podIP : noAddress;
     const hasMoved = address !== this.address || uid !== this.#uid;
     this.address = address;
     this.#uid = uid;
@@ -235,6 +249,7 @@ export class PodTracker implements AgentLink {
     // The kernel's kill has the same exit code as the harness's, and may come first.
     const kill = termination?.reason === 'OOMKilled' ? null : lifecycle.kill;
     const exitRequested = lifecycle.exitRequested || this.#running.uid === this.deletedUid;
+    // Without a report, the exit code is known only if the harness has killed the process.
     const exitCode = termination?.exitCode ?? (kill === null ? null : killedExitCode);
     // The runtime reports these reasons if its machine has restarted, or if it could not start the
     // process.

@@ -13,6 +13,8 @@ import type { PodObject } from './pod-object.ts';
 const watchTimeoutS = 20;
 /** The retries outlast a restart of the API server of 30 s. */
 const maxFailures = 6;
+const backoffPerFailureMs = 2000;
+const relistDelayMs = 100;
 
 /** The current state of the pods in a namespace. It may skip intermediate states. */
 export class PodWatch {
@@ -67,15 +69,18 @@ export class PodWatch {
   /** Whenever a watch ends, lists the pods again and starts the next. Backs off after failures. */
   async #follow(firstVersion: string): Promise<void> {
     await this.#watch(firstVersion);
-    for (let failures = 0; this.#closeError === null; await sleep(100 + 2000 * failures)) {
+    let failures = 0;
+    while (this.#closeError === null) {
       try {
         await this.#watch(await this.#list());
         failures = 0;
       } catch (error) {
-        if (++failures === maxFailures) {
+        failures++;
+        if (failures === maxFailures) {
           this.#closeError ??= asChaosError(error, 'watching pods');
         }
       }
+      await sleep(relistDelayMs + failures * backoffPerFailureMs);
     }
   }
 
@@ -96,6 +101,7 @@ export class PodWatch {
     const query = `watch=true&resourceVersion=${version}&timeoutSeconds=${watchTimeoutS}`;
     const child = this.#kubectl.spawn(['get', `--raw=${this.#path}?${query}`]);
     this.#endWatch = () => endCall(child);
+    // If the server has not ended the watch soon after its timeout, the connection is broken.
     const timer = setTimeout(this.#endWatch, 1000 * (watchTimeoutS + 5));
 
     createInterface({ input: child.stdout }).on('line', (line) => {

@@ -154,6 +154,10 @@ export class SimCluster implements Cluster {
   #statusClient: RequestClient | null = null;
   readonly #reachedStates = new Set<string>();
   readonly #warnings = new Set<string>();
+  /**
+   * What the programs use but the simulator does not support. During the start, obstacles are
+   * collected. A later one ends the simulation at once.
+   */
   readonly #obstacles: Obstacles = new Obstacles(() => {
     if (this.#isStarted) {
       this.#fail(this.#obstacles.toError(this.system.name));
@@ -199,9 +203,8 @@ export class SimCluster implements Cluster {
     // Only a monitor sees inside the nodes, so steps and leaders are unknown without one.
     const monitor = this.#createMonitor();
     this.#monitor = monitor;
-    this.onStep = monitor && ((listener: (step: TriggerStep) => void) => this.#addStepListener(listener));
-    this.inspectLeader =
-      monitor && (() => monitor.findLeader(this.nodes.filter((name) => this.#node(name).state === 'running')));
+    this.onStep = monitor === null ? null : this.#addStepListener.bind(this);
+    this.inspectLeader = monitor === null ? null : () => monitor.findLeader(this.#runningNodeNames());
   }
 
   get hosts(): readonly (readonly string[])[] {
@@ -239,7 +242,7 @@ export class SimCluster implements Cluster {
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
     if (isReady !== undefined) {
       const testedNodes = serverNodes.map((name) => new TestedNode(name, this, clusterTimeoutMs));
-      await this.#poll('the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
+      await this.#pollUntilReady('the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
     }
 
     const { version } = this.system;
@@ -273,7 +276,7 @@ export class SimCluster implements Cluster {
   }
 
   async healAll(): Promise<void> {
-    this.#runningLinks().healAll();
+    this.#requireLinks().healAll();
     this.disks.healAll();
     this.databases.healAll();
     for (const errors of this.#httpErrors.values()) {
@@ -349,13 +352,13 @@ export class SimCluster implements Cluster {
     // `Sockets`, as by Node.js programs. Check those directly.
     const connection =
       probeResult === 'refused' && this.#world.network.isListening(name, port) ? 'accepted' : probeResult;
-    return {
-      state,
-      detail: state === 'dead' ? exitReason : `${state}${isIdle ? ' between two jobs' : ''}`,
-      pid: state === 'dead' ? null : startCount,
-      startCount,
-      connection,
-    };
+
+    if (state === 'dead') {
+      return { state, detail: exitReason, pid: null, startCount, connection };
+    }
+    const detail = isIdle ? `${state} between two jobs` : state;
+    // The start count serves as a process ID, because it too changes with every restart.
+    return { state, detail, pid: startCount, startCount, connection };
   }
 
   async lastOutput(name: string): Promise<string> {
@@ -451,17 +454,17 @@ export class SimCluster implements Cluster {
 
   #createPartitionFaults(): PartitionFaults {
     return {
-      cut: async (fault, links) => this.#runningLinks().cut(fault, links),
-      heal: async (fault) => this.#runningLinks().heal(fault),
+      cut: async (fault, links) => this.#requireLinks().cut(fault, links),
+      heal: async (fault) => this.#requireLinks().heal(fault),
       hasLink: () => true,
-      dropped: async () => this.#runningLinks().dropped(),
-      probe: () => this.#probe(),
+      dropped: async () => this.#requireLinks().dropped(),
+      probe: () => this.#probeAllLinks(),
     };
   }
 
   #createNetworkFaults(): NetworkFaults {
     return {
-      degrade: async (fault, links, condition) => this.#runningLinks().degrade(fault, links, condition),
+      degrade: async (fault, links, condition) => this.#requireLinks().degrade(fault, links, condition),
       restore: async (fault) => this.#links.restore(fault),
       traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
       echo: ({ from, to }, count, messageBytes) =>
@@ -507,6 +510,10 @@ export class SimCluster implements Cluster {
     };
     const nowMs = (): number => this.clock.nowNs() / 1e6;
     return createMonitor(onViolation, onStep, { nowMs, maxLatencyMs, options: systemOptions }) ?? null;
+  }
+
+  #runningNodeNames(): string[] {
+    return this.nodes.filter((name) => this.#node(name).state === 'running');
   }
 
   /** Returns a function that removes the listener. */
@@ -563,6 +570,7 @@ export class SimCluster implements Cluster {
     const obstacles = this.#obstacles;
     const start = (names: readonly string[]): Promise<void> =>
       this.#startNodes(names).catch((error: unknown) => {
+        // After an obstacle, a failed start is expected. The obstacles are reported below instead.
         if (obstacles.isEmpty) {
           throw obstacles.withSuspects(error);
         }
@@ -590,8 +598,12 @@ export class SimCluster implements Cluster {
     // Wait slightly longer than a Node.js program's own startup timeout, whose error is more
     // useful: it names the ports that the program listens on.
     const starts = names.map((name) => startNode(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
-    const hasNodes = names.some((name) => this.#options.nodes.includes(name));
-    await (hasNodes ? awaitStarts(starts) : Promise.all(starts));
+    const servesClients = names.some((name) => this.#options.nodes.includes(name));
+    if (servesClients) {
+      await awaitStarts(starts);
+    } else {
+      await Promise.all(starts);
+    }
 
     await Promise.all(
       names.map(async (name) => {
@@ -602,7 +614,7 @@ export class SimCluster implements Cluster {
           return;
         }
         const testedNode = new TestedNode(name, this, timeoutMsOf(name));
-        await this.#poll(name, timeoutMsOf(name), () => isReady(testedNode, this.plan));
+        await this.#pollUntilReady(name, timeoutMsOf(name), () => isReady(testedNode, this.plan));
       }),
     );
   }
@@ -610,7 +622,7 @@ export class SimCluster implements Cluster {
   /**
    * Retries `check`, a readiness check from the system definition, until it succeeds or times out.
    */
-  async #poll(subject: string, timeoutMs: number, check: () => Promise<unknown>): Promise<void> {
+  async #pollUntilReady(subject: string, timeoutMs: number, check: () => Promise<unknown>): Promise<void> {
     let lastError: unknown;
     const isReady = await pollUntil(this.clock, readyPollMs, deadlineAfter(this.clock, timeoutMs), () =>
       withTimeout(this.clock, timeoutMs, check()).then(
@@ -629,12 +641,12 @@ export class SimCluster implements Cluster {
     throw new ChaosError('cluster-not-ready', `${subject} runs, but is not ready: ${message}`);
   }
 
-  #runningLinks(): LinkFaults {
+  #requireLinks(): LinkFaults {
     this.#assertRunning();
     return this.#links;
   }
 
-  async #probe(): Promise<readonly Link[]> {
+  async #probeAllLinks(): Promise<readonly Link[]> {
     this.#assertRunning();
     const links = this.nodes.flatMap((from) => this.nodes.filter((to) => to !== from).map((to) => ({ from, to })));
     const open = await Promise.all(
@@ -661,9 +673,10 @@ export class SimCluster implements Cluster {
     // Peers can only authenticate a member that has never connected by its configured address, so a
     // new member keeps it.
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
-    const isNew = this.#node(name).startCount <= 1 && this.system.observer?.isKnownToPeers?.(name, disks) === false;
+    const isFirstStart = this.#node(name).startCount <= 1;
+    const isNewMember = isFirstStart && this.system.observer?.isKnownToPeers?.(name, disks) === false;
     await this.kill(name);
-    if (isNew) {
+    if (isNewMember) {
       return await this.restart(name);
     }
 
@@ -688,25 +701,27 @@ export class SimCluster implements Cluster {
       isSupervised: isSupervised(system, name),
     };
 
-    const onUnsupported = (error: Error): boolean => {
-      if (!(error instanceof UsageError || error instanceof AbortedError)) {
-        return this.#obstacles.add(name, error);
-      }
-      this.#fail(error);
-      return false;
-    };
     const observers: Observers = {
       traceTime: traced ? () => this.clock.nowNs() : null,
       monitor: nodes.includes(name) ? this.#monitor : null,
       onRareState: traced ? null : (state) => void this.#reachedStates.add(state),
       warn: (gap) => void this.#warnings.add(gap),
       obstacles: this.#obstacles,
-      onUnsupported,
+      onUnsupported: (error) => this.#handleUnsupported(name, error),
       onFaultsChanged: () => this.#onFaultsChanged(),
       onCrash: (crash) => this.#notify(this.#crashListeners, crash),
     };
 
     return new SimNode(program, this.#world.host(name), this.#world.network.host(name), observers);
+  }
+
+  /** Ends the simulation or records an obstacle. Returns whether the node should start again. */
+  #handleUnsupported(name: string, error: Error): boolean {
+    if (error instanceof UsageError || error instanceof AbortedError) {
+      this.#fail(error);
+      return false;
+    }
+    return this.#obstacles.add(name, error);
   }
 
   #onFaultsChanged(): void {

@@ -95,7 +95,7 @@ export class SimNode {
   #traceStartBytes = 0;
   #flippedAtStart: readonly FlippedBit[] = [];
   /** The clock of the node's process. Its timers are held while the process is paused. */
-  #clock: Clock | null = null;
+  #processClock: Clock | null = null;
   /** The program's graceful shutdown handler, or null if it has none. */
   #shutdownHandler: (() => Promise<unknown>) | null = null;
   /**
@@ -166,7 +166,7 @@ export class SimNode {
     }
 
     this.startCount += 1;
-    this.#clock = ports.clock;
+    this.#processClock = ports.clock;
     this.#startNs = this.host.readClock().nowNs;
     this.isIdle = false;
     this.#traceStartBytes = this.host.disk.content(traceFile)?.length ?? 0;
@@ -182,6 +182,7 @@ export class SimNode {
     } catch (error) {
       this.#print(`cannot start: ${(error as Error).message}`);
       machine.exit(error as Error);
+      // The exit has scheduled a restart if the program is to get another try.
       if (this.#pendingRestart === null) {
         throw error;
       }
@@ -200,6 +201,7 @@ export class SimNode {
       }
     };
     const append = (lines: string): void => {
+      // If the program writes its own trace file, that file alone is the trace.
       if (system.observer?.traceFile === undefined) {
         this.trace += lines;
       }
@@ -304,7 +306,7 @@ export class SimNode {
     this.#exitListeners.push(done);
     this.onFaultsChanged();
 
-    const clock = present(this.#clock, 'no process is running');
+    const clock = present(this.#processClock, 'no process is running');
     const { startCount } = this;
     const onExit = (error: Error | null): void => {
       if (this.startCount !== startCount) {
@@ -316,8 +318,11 @@ export class SimNode {
         this.exitWithError(error);
       }
     };
+
+    // The handler runs on a timer of the process, so a paused process reacts only once it resumes.
     clock.setTimer(0, () => {
-      clock.promise((resolve) => resolve(this.#shutdownHandler?.())).then(() => onExit(null), onExit);
+      const shutdown = clock.promise((resolve) => resolve(this.#shutdownHandler?.()));
+      shutdown.then(() => onExit(null), onExit);
     });
   }
 
@@ -352,13 +357,7 @@ export class SimNode {
       return;
     }
 
-    // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash.
-    // For a node written for the simulator (with `simulate`), an error is a crash even during
-    // shutdown, unless the node has given up waiting for a disk that a fault has slowed.
-    const isDiskTimeout =
-      this.corruptionObserver?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
-    const mayFail = this.#program.system.program !== undefined || isDiskTimeout;
-    const isShuttingDown = this.#isTerminating && mayFail;
+    const isShuttingDown = this.#isTerminating && this.#isAllowedDuringShutdown(error);
     const isExpected = isShuttingDown || this.#isCausedByDiskFault(error);
     const { exitCode = 1 } = error as { readonly exitCode?: number };
     this.stop(`exited with ${exitCode}`);
@@ -367,13 +366,30 @@ export class SimNode {
     if (intervalMs !== undefined && exitCode === 0 && !isShuttingDown) {
       this.#scheduleJob(intervalMs);
     } else if (!isExpected) {
-      const restart = this.#scheduleRestart(exitCode);
-      const crash: NodeCrash = { node: this.name, cause: 'itself', exitCode, output: this.lastLines() };
-      this.crashOrigins.push(origin);
-      this.#observers.onCrash(restart === null ? crash : { ...crash, restart });
+      this.#handleCrash(exitCode, origin);
     } else if (!isShuttingDown && !this.#hasDiskFault) {
+      // The disk fault that caused this exit is already healed.
       this.start().catch(() => undefined);
     }
+  }
+
+  /**
+   * An ordinary Node.js program may exit with any status after SIGTERM. For a node written for the
+   * simulator (with `simulate`), an error is a crash even during shutdown, unless the node has
+   * given up waiting for a disk that a fault has slowed.
+   */
+  #isAllowedDuringShutdown(error: Error): boolean {
+    if (this.#program.system.program !== undefined) {
+      return true;
+    }
+    return this.corruptionObserver?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
+  }
+
+  #handleCrash(exitCode: number, origin: CrashOrigin): void {
+    const restart = this.#restartIfSupervised(exitCode);
+    const crash: NodeCrash = { node: this.name, cause: 'itself', exitCode, output: this.lastLines() };
+    this.crashOrigins.push(origin);
+    this.#observers.onCrash(restart === null ? crash : { ...crash, restart });
   }
 
   /**
@@ -382,13 +398,13 @@ export class SimNode {
    */
   #scheduleJob(intervalMs: number): void {
     const elapsedMs = (this.host.readClock().nowNs - this.#startNs) / 1e6;
-    this.#clock = this.host.start().clock;
+    this.#processClock = this.host.start().clock;
     this.#shutdownHandler = null;
     this.state = 'running';
     this.isIdle = true;
     this.hasCompleted = true;
     this.onFaultsChanged();
-    this.#clock.setTimer(Math.max(0, intervalMs - elapsedMs), () => {
+    this.#processClock.setTimer(Math.max(0, intervalMs - elapsedMs), () => {
       this.stop('exited with 0');
       this.start().catch(() => undefined);
     });
@@ -398,7 +414,7 @@ export class SimNode {
    * Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts,
    * or null if the node stays down.
    */
-  #scheduleRestart(exitCode: number): number | null {
+  #restartIfSupervised(exitCode: number): number | null {
     const { clock, isSupervised } = this.#program;
     if (!isSupervised || exitCode === 0) {
       return null;

@@ -38,7 +38,6 @@ async function removeResources(
   clusterId: string,
   log: (line: string) => void = () => undefined,
 ): Promise<RemovedResource[]> {
-  const filters = { label: [`${labelNames.cluster}=${clusterId}`] };
   const removed = new Map<string, RemovedResource>();
   const deadline = loadScaledDeadline(removalTimeoutMs);
   let emptyDeadline: Deadline | null = null;
@@ -48,16 +47,20 @@ async function removeResources(
   // already be removing itself after exiting, and a network cannot be removed while a container is
   // still leaving it.
   for (;;) {
-    const containers = await docker.listContainers({ all: true, filters });
-    const networks = containers.length > 0 ? [] : await docker.listNetworks({ filters });
-    if (containers.length === 0 && networks.length === 0) {
+    const resources = await listRemovable(docker, clusterId);
+    if (resources.length === 0) {
       return [...removed.values()];
     }
 
     // Give up on a network that the engine still takes for used, long after its containers left.
-    emptyDeadline = containers.length > 0 ? null : (emptyDeadline ?? loadScaledDeadline(emptyNetworkTimeoutMs));
+    const hasContainers = resources.some(({ kind }) => kind === 'container');
+    if (hasContainers) {
+      emptyDeadline = null;
+    } else {
+      emptyDeadline ??= loadScaledDeadline(emptyNetworkTimeoutMs);
+    }
     if (emptyDeadline?.isExpired() && engineMessage(lastError).includes('has active endpoints')) {
-      for (const { Id, Name } of networks) {
+      for (const { Id, Name } of resources) {
         removed.delete(Id);
         log(
           `the Docker engine failed to remove the empty network ${Name} (${engineMessage(lastError)}). ` +
@@ -67,16 +70,14 @@ async function removeResources(
       return [...removed.values()];
     }
 
-    const resources = [
-      ...containers.map(({ Id, Names, Labels }) => ({ kind: 'container' as const, Id, Name: Names[0] ?? Id, Labels })),
-      ...networks.map(({ Id, Name, Labels }) => ({ kind: 'network' as const, Id, Name, Labels })),
-    ];
     if (deadline.isExpired()) {
-      const message = `timed out removing ${resources.map(({ Name }) => Name).join(', ')} (${engineMessage(lastError)})`;
+      const names = resources.map(({ Name }) => Name).join(', ');
+      const message = `timed out removing ${names} (${engineMessage(lastError)})`;
       throw new ChaosError('not-removed', message, { remedy, cause: lastError });
     }
 
     const removals = resources.map(({ kind, Id, Name, Labels }) => {
+      // The engine puts a slash before the name of a container.
       removed.set(Id, { kind, name: Name.replace(/^\//, ''), run: Labels?.[labelNames.run] ?? '' });
       return kind === 'network'
         ? docker.getNetwork(Id).remove()
@@ -87,10 +88,25 @@ async function removeResources(
         lastError = result.reason;
       }
     }
-    if (containers.length > 0 || lastError !== undefined) {
+    if (hasContainers || lastError !== undefined) {
       await sleep(retryDelayMs);
     }
   }
+}
+
+interface ListedResource extends Pick<Docker.NetworkInspectInfo, 'Id' | 'Name' | 'Labels'> {
+  readonly kind: RemovedResource['kind'];
+}
+
+/** Lists a cluster's containers, or its networks once no container is left to use them. */
+async function listRemovable(docker: Docker, clusterId: string): Promise<ListedResource[]> {
+  const filters = { label: [`${labelNames.cluster}=${clusterId}`] };
+  const containers = await docker.listContainers({ all: true, filters });
+  if (containers.length > 0) {
+    return containers.map(({ Id, Names, Labels }) => ({ kind: 'container', Id, Name: Names[0] ?? Id, Labels }));
+  }
+  const networks = await docker.listNetworks({ filters });
+  return networks.map(({ Id, Name, Labels }) => ({ kind: 'network', Id, Name, Labels }));
 }
 
 /**

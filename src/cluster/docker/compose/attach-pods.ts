@@ -85,7 +85,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
     const lifecycle = watch.lifecycle(name);
     lifecycle.markStarted();
 
-    const attachedService = { service, network: networks.get(name) ?? '', lifecycle };
+    const attachedService = { service, network: networks.get(name)!, lifecycle };
     const agent = new ComposeAgent(docker, request, attachedService);
     agents.set(name, agent);
     request.onAgentStarted(name, agent);
@@ -153,10 +153,11 @@ interface AttachedService {
 export class ComposeAgent implements AgentLink {
   readonly needsFreezer = true;
   readonly #docker: Docker;
-  readonly #request: AttachRequest;
+  readonly #options: AttachRequest;
   readonly #service: ServiceContainer;
   readonly #network: string;
   readonly #lifecycle: Lifecycle;
+  /** The current agent, which may still be starting. Rejected until the first `attach`. */
   #agent: Promise<AgentLink> = Promise.reject(new ChaosError('agent-lost', 'no agent has been started yet'));
   #agentCount = 0;
   /**
@@ -171,11 +172,12 @@ export class ComposeAgent implements AgentLink {
    * may be reassigned to another container.
    */
   addresses: Readonly<Record<string, string>> = {};
+  /** Like `address`, but kept while the container is stopped, so that `inspect` can try it. */
   #lastAddress = noAddress;
 
   constructor(docker: Docker, request: AttachRequest, { service, network, lifecycle }: AttachedService) {
     this.#docker = docker;
-    this.#request = request;
+    this.#options = request;
     this.#service = service;
     this.#network = network;
     this.#lifecycle = lifecycle;
@@ -215,7 +217,7 @@ export class ComposeAgent implements AgentLink {
 
       // The node's address may have changed, so have the current faults sent to all agents again.
       // Do not await this, so that the other agents are updated while the new one starts.
-      this.#request.onRestart(this.#service.name).catch(() => undefined);
+      this.#options.onRestart(this.#service.name).catch(() => undefined);
       const agent = await this.#agent;
       if (this.#isClosed) {
         await agent.close();
@@ -251,11 +253,12 @@ export class ComposeAgent implements AgentLink {
   }
 
   #startAgent(): Promise<AgentLink> {
-    const { runId, labels, agentImage: image, diskFaultsEnabled } = this.#request;
+    const { runId, labels, agentImage: image, diskFaultsEnabled } = this.#options;
     const usesSidecar = diskFaultsEnabled && hasSidecar(this.#service);
     this.#startCountAtAttach = this.#lifecycle.startCount;
     const { name: node, id } = this.#service;
-    const containerName = `raft-chaos-${runId}-${node}-agent-${++this.#agentCount}`;
+    this.#agentCount++;
+    const containerName = `raft-chaos-${runId}-${node}-agent-${this.#agentCount}`;
     return startAttachedAgent(this.#docker, { node, attachedTo: id, usesSidecar, containerName, image, labels });
   }
 
@@ -273,13 +276,17 @@ export class ComposeAgent implements AgentLink {
       if (isStaleAgent && !diskOperations.includes(op)) {
         throw new ChaosError('agent-lost', `the agent of ${this.#service.name} is stale: its container has exited`);
       }
-      return await (await this.#agent).request(op, params);
+      const agent = await this.#agent;
+      return await agent.request(op, params);
     } catch (thrown) {
-      return this.#retryWithNewAgent(thrown, fallbackResults[op] as AgentCalls[Op]['result'] | undefined, (agent) =>
-        // When retrying a `links` request, send the current link faults rather than the original
-        // ones, which may be out of date by now.
-        agent.request(op, op === 'links' ? (this.#request.linkFaultsFor(this.#service.name) as typeof params) : params),
-      );
+      const resend = (agent: AgentLink) => {
+        // The link faults of the original request may be out of date by now, so send the current
+        // ones.
+        const currentParams = op === 'links' ? this.#options.linkFaultsFor(this.#service.name) : params;
+        return agent.request(op, currentParams as typeof params);
+      };
+      const fallback = fallbackResults[op] as AgentCalls[Op]['result'] | undefined;
+      return this.#retryWithNewAgent(thrown, resend, fallback);
     }
   }
 
@@ -288,11 +295,7 @@ export class ComposeAgent implements AgentLink {
    * stopped, resolves to the fallback reply `fallback`, or rejects if there is none. Makes several
    * attempts, because the engine may report a container as running for a while after it has exited.
    */
-  async #retryWithNewAgent<T>(
-    firstError: unknown,
-    fallback: T | undefined,
-    send: (agent: AgentLink) => Promise<T>,
-  ): Promise<T> {
+  async #retryWithNewAgent<T>(firstError: unknown, send: (agent: AgentLink) => Promise<T>, fallback?: T): Promise<T> {
     let lastError = firstError;
     for (let attempt = 1; attempt <= maxAttempts && !this.#isClosed; attempt++) {
       if (!(await this.#isRunning())) {
@@ -315,7 +318,8 @@ export class ComposeAgent implements AgentLink {
 
   /**
    * Sends SIGKILL through the engine rather than the agent, because a container's PID 1 ignores
-   * signals sent from inside the container.
+   * signals sent from inside the container. Resolves to the number of containers killed: 1, or 0
+   * if it was not running.
    */
   async signal(signal: NodeSignal): Promise<number> {
     assert(signal === 'SIGKILL', 'the signal must be SIGKILL, because other signals disable the restart policy');
@@ -344,7 +348,7 @@ export class ComposeAgent implements AgentLink {
   async inspect(): Promise<NodeInspection> {
     const target = {
       address: this.#lastAddress,
-      port: this.#request.portOf(this.#service.name),
+      port: this.#options.portOf(this.#service.name),
       waitMs: connectTimeoutMs,
     };
     if (this.#lifecycle.alive) {
@@ -361,7 +365,7 @@ export class ComposeAgent implements AgentLink {
 
   async relay(): Promise<Duplex> {
     const openRelay = async (): Promise<Duplex> => (await this.#agent).relay();
-    return openRelay().catch((thrown) => this.#retryWithNewAgent(thrown, undefined, (agent) => agent.relay()));
+    return openRelay().catch((thrown) => this.#retryWithNewAgent(thrown, (agent) => agent.relay()));
   }
 
   /**
@@ -371,6 +375,7 @@ export class ComposeAgent implements AgentLink {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#agent.then((agent) => agent.close()).catch(() => undefined);
+    // An empty task waits for any `attach` before it in the queue.
     await this.#enqueue(async () => undefined);
   }
 

@@ -82,7 +82,12 @@ export async function requireLauncher(
 
   const names = formatList(outdated.map(({ name }) => name));
   throw new ChaosError('needs-launcher', `disk and power faults require restarting ${names} with a new entrypoint`, {
-    remedy: `This recreates the containers, so only data in volumes is kept. Restart them, and run again:\n${restart}\nTo undo it afterwards:\n${undo}`,
+    remedy: [
+      'This recreates the containers, so only data in volumes is kept. Restart them, and run again:',
+      restart,
+      'To undo it afterwards:',
+      undo,
+    ].join('\n'),
   });
 }
 
@@ -136,12 +141,16 @@ function overrideLines(
     network_mode: 'none',
   };
 
-  // JSON is YAML too. In both, docker-compose would take `$` for the start of a variable.
-  const toYaml = (name: string, fields: object): string[] => [
-    `  ${JSON.stringify(name)}:`,
-    ...Object.entries(fields).map(([field, value]) => `    ${field}: ${JSON.stringify(value).split('$').join('$$')}`),
-  ];
   return [...toYaml(service, serviceOverride), ...toYaml(sidecar, sidecarService)];
+}
+
+function toYaml(service: string, fields: object): string[] {
+  const fieldLines = Object.entries(fields).map(([field, value]) => {
+    // JSON is YAML too. Each `$` is doubled, or docker-compose would take it for a variable.
+    const escaped = JSON.stringify(value).split('$').join('$$');
+    return `    ${field}: ${escaped}`;
+  });
+  return [`  ${JSON.stringify(service)}:`, ...fieldLines];
 }
 
 /** The directory of a container's project, and the start of a docker-compose command for it. */
@@ -150,9 +159,8 @@ function composeProject({ labels }: ServiceContainer): { readonly directory: str
   const files = (labels[`${projectLabel}.config_files`] ?? 'docker-compose.yml').split(',');
   // Version 1 of docker-compose records the files as they were typed. The first one is in the
   // project's directory.
-  const paths = files.map((file) =>
-    isAbsolute(file) ? file : resolve(directory, relative(dirname(files[0] ?? ''), file)),
-  );
+  const directoryAsTyped = dirname(files[0]!);
+  const paths = files.map((file) => (isAbsolute(file) ? file : resolve(directory, relative(directoryAsTyped, file))));
   const userFiles = paths.filter((path) => path !== join(directory, overrideName));
   const args = ['docker-compose', '-p', labels[projectLabel] ?? '', ...userFiles.flatMap((path) => ['-f', path])];
   return { directory, command: args.map(shellQuote).join(' ') };

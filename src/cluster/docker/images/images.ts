@@ -67,10 +67,10 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) {
-      return builder.nodeImage(system.name, source);
+      return builder.fromSource(system.name, source);
     }
     const program = present(system.program, 'a system must have an image or a program');
-    return builder.image(imageName(system.name), await programContext(program));
+    return builder.buildIfMissing(imageName(system.name), await programContext(program));
   };
 
   // The builds run side by side.
@@ -81,8 +81,8 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     names.map(async (dependency) => [dependency, await imageFor(programOf(options.system, dependency))] as const),
   );
   const upgrade =
-    upgradeTo === undefined || upgradeTo === image ? node : builder.nodeImage(`${name}-upgrade`, upgradeTo);
-  const agent = builder.image('raft-chaos-agent', context);
+    upgradeTo === undefined || upgradeTo === image ? node : builder.fromSource(`${name}-upgrade`, upgradeTo);
+  const agent = builder.buildIfMissing('raft-chaos-agent', context);
 
   // Wait for all builds even if one fails, because the engine keeps running the others anyway.
   await Promise.allSettled([node, dependencies, upgrade, agent]);
@@ -115,6 +115,11 @@ interface Build {
   readonly buildArgs: Readonly<Record<string, string>>;
 }
 
+interface BuildExtras {
+  readonly buildArgs?: Build['buildArgs'];
+  readonly createFiles?: () => ReturnType<typeof listFiles>;
+}
+
 class ImageBuilder {
   readonly #docker: Docker;
   readonly #base: BaseImage;
@@ -126,7 +131,8 @@ class ImageBuilder {
     this.#log = log;
   }
 
-  async nodeImage(system: string, image: ImageSource): Promise<BaseImage | null> {
+  /** Pulls or builds an image. Resolves to null if the source describes containers instead. */
+  async fromSource(system: string, image: ImageSource): Promise<BaseImage | null> {
     if (typeof image === 'string') {
       return ensureImage(this.#docker, image, this.#log);
     }
@@ -139,12 +145,12 @@ class ImageBuilder {
     }
     if (!('dockerfile' in image)) {
       const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
-      return this.image(name, await setupContext(lines, image));
+      return this.buildIfMissing(name, await setupContext(lines, image));
     }
 
     const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
     if (typeof context !== 'string') {
-      return this.image(name, await loadContext(dockerfile, context), buildArgs);
+      return this.buildIfMissing(name, await loadContext(dockerfile, context), { buildArgs });
     }
     // Always ask the engine to build this image, and rely on its build cache. Hashing the build
     // context to detect changes would not work here, because only the engine knows which files
@@ -160,19 +166,20 @@ class ImageBuilder {
    * existing image is never stale. The files from `createFiles` must follow from the other inputs.
    * They are not hashed, so an existing image is found without creating them first.
    */
-  async image(
+  async buildIfMissing(
     name: string,
     context: BuildContext,
-    buildArgs: Build['buildArgs'] = {},
-    createFiles?: () => ReturnType<typeof listFiles>,
+    { buildArgs = {}, createFiles }: BuildExtras = {},
   ): Promise<BaseImage> {
-    const reference = `${name}:${await contextDigest(context, JSON.stringify([this.#base.id, buildArgs]))}`;
+    const digest = await contextDigest(context, JSON.stringify([this.#base.id, buildArgs]));
+    const reference = `${name}:${digest}`;
     const existing = await findImage(this.#docker, reference);
     if (existing !== null) {
       return existing;
     }
 
-    const files = new Map([...((await createFiles?.()) ?? []), ...context]);
+    const createdFiles = (await createFiles?.()) ?? [];
+    const files = new Map([...createdFiles, ...context]);
     this.#log(`building the image ${reference} on ${this.#base.reference}`);
     await this.#build(reference, contextArchive(files), { dockerfile: 'Dockerfile', buildArgs });
     return ensureImage(this.#docker, reference, this.#log);
@@ -180,12 +187,14 @@ class ImageBuilder {
 
   async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
     const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-conda-'));
+    const createFiles = async () => {
+      this.#log(`installing ${conda.join(', ')} from conda-forge`);
+      await installPackages(conda, join(folder, 'conda'));
+      return listFiles(join(folder, 'conda'), 'conda');
+    };
     try {
-      return await this.image(name, await setupContext(condaLines(conda), additions), {}, async () => {
-        this.#log(`installing ${conda.join(', ')} from conda-forge`);
-        await installPackages(conda, join(folder, 'conda'));
-        return listFiles(join(folder, 'conda'), 'conda');
-      });
+      const context = await setupContext(condaLines(conda), additions);
+      return await this.buildIfMissing(name, context, { createFiles });
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
@@ -253,7 +262,8 @@ async function setupContext(lines: readonly string[], { files = {}, run = [] }: 
   ];
   // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker substitutes the build argument.
   const header = ['ARG BASE_IMAGE', 'FROM ${BASE_IMAGE}', 'LABEL raft-chaos.image=node', 'ENTRYPOINT []'];
-  return new Map([...copied.flat(), ['Dockerfile', { text: `${[...header, ...lines, ...additions].join('\n')}\n` }]]);
+  const dockerfile = [...header, ...lines, ...additions].join('\n');
+  return new Map([...copied.flat(), ['Dockerfile', { text: `${dockerfile}\n` }]]);
 }
 
 /**

@@ -42,7 +42,8 @@ export async function programContext(program: string): Promise<BuildContext> {
     const isPackage = path !== file && contextPath.split('/').includes('node_modules');
     return [`${isPackage ? 'packages' : 'program'}/app/${contextPath}`, copied];
   });
-  const text = programDockerfile(posix.join('/app', posixPath(root, folder)), `/app/${posixPath(root, file)}`);
+  const workingDirectory = posix.join('/app', posixPath(root, folder));
+  const text = programDockerfile(workingDirectory, `/app/${posixPath(root, file)}`);
   return new Map([...files, ...(await loaderFiles()), ['Dockerfile', { text }]]);
 }
 
@@ -56,7 +57,9 @@ function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFi
   // This set grows during the loop.
   const paths = new Set([...compiler.importedFiles, ...[...files.keys()].filter(isSource)]);
   for (const path of paths) {
-    if (!isTypeScript(path) || !('source' in (files.get(path) ?? {}))) {
+    const file = files.get(path);
+    const isCopiedFile = file !== undefined && 'source' in file;
+    if (!isTypeScript(path) || !isCopiedFile) {
       continue;
     }
     try {
@@ -91,6 +94,7 @@ async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[
 }
 
 function programDockerfile(folder: string, program: string): string {
+  const entrypoint = isTypeScript(program) ? ['node', `/raft-chaos/${loaderFile}`, program] : ['node', program];
   const lines = [
     'ARG BASE_IMAGE',
     // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker substitutes the build argument.
@@ -99,7 +103,7 @@ function programDockerfile(folder: string, program: string): string {
     'COPY packages /',
     'COPY program /',
     `WORKDIR ${folder}`,
-    `ENTRYPOINT ${JSON.stringify(['node', ...(isTypeScript(program) ? [`/raft-chaos/${loaderFile}`] : []), program])}`,
+    `ENTRYPOINT ${JSON.stringify(entrypoint)}`,
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -159,10 +163,12 @@ async function collectFiles(folder: string, otherPackages: readonly string[]): P
       if (packageFolder === folder && isIgnored(posixPath(folder, path))) {
         continue;
       }
-      filesByPath.set(
-        path,
-        entry.isFile() ? { source: path } : relativeSymlink(path, resolve(entry.parentPath, await readlink(path))),
-      );
+      if (entry.isFile()) {
+        filesByPath.set(path, { source: path });
+      } else {
+        const target = resolve(entry.parentPath, await readlink(path));
+        filesByPath.set(path, relativeSymlink(path, target));
+      }
       if (filesByPath.size > maxFiles) {
         throw tooManyFilesError(folder);
       }
