@@ -164,7 +164,8 @@ function startTimeout(
     // Extend the time limit if this process was delayed, because the response may have arrived
     // but not been read yet.
     const overdueMs = (clock.nowNs() - beginNs) / 1e6 + spentMs - timeoutMs;
-    const extensionMs = Math.min(Math.max(overdueMs, lostMs() - lostBeforeMs), timeoutMs);
+    const delayedMs = Math.max(overdueMs, lostMs() - lostBeforeMs);
+    const extensionMs = Math.min(delayedMs, timeoutMs);
     if (extensionMs > 0) {
       timer = clock.setTimer(extensionMs, onTimeout);
     } else {
@@ -204,14 +205,16 @@ async function toCompletion(
  * same goes for `NotLeader` after a successful write.
  */
 function mayHaveTakenEffect(requests: readonly LoggedRequest[], { isNotLeader }: { isNotLeader: boolean }): boolean {
-  const hasWritten = requests
-    .slice(0, -1)
-    .some(({ method, outcome }) => !safeMethods.includes(method) && outcome === 'succeeded');
-  if (isNotLeader && hasWritten) {
+  const earlier = requests.slice(0, -1);
+  if (earlier.some(({ outcome }) => outcome === 'unknown')) {
     return true;
   }
-  const [last, ...earlier] = requests.map(({ outcome }) => outcome).reverse();
-  return earlier.includes('unknown') || (last === 'not-sent' && earlier.includes('succeeded'));
+
+  const succeeded = earlier.filter(({ outcome }) => outcome === 'succeeded');
+  if (requests.at(-1)?.outcome === 'not-sent' && succeeded.length > 0) {
+    return true;
+  }
+  return isNotLeader && succeeded.some(({ method }) => !safeMethods.includes(method));
 }
 
 /**

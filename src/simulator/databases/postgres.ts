@@ -158,7 +158,8 @@ function createServer(
   migrations: readonly Migration[],
 ): Required<Pick<Dependency, 'port' | 'files' | 'simulate'>> & Dependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', image } = options;
-  const { server = image === undefined ? undefined : 'container' } = options;
+  const impliedServer = image === undefined ? undefined : 'container';
+  const { server = impliedServer } = options;
   if (server !== undefined && !postgresServers.includes(server)) {
     throw unknownNameError('bad-system', 'the server of postgres()', String(server), postgresServers);
   }
@@ -167,15 +168,17 @@ function createServer(
   }
 
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), inlineSql].join('\n');
-  const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
-    (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
-  );
+  const isTurnedOff = (name: string): boolean => /^(off|false|no|0)$/i.test(settings[name] ?? '');
+  const isDurable = !['fsync', 'synchronous_commit', 'full_page_writes'].some(isTurnedOff);
+  const startSqlParts = [...migrations.map((migration) => migration.sql), sql];
 
   return {
     port,
     image: image ?? { packages: ['postgresql'] },
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
-    files: () => ({ [startFile]: [...migrations.map((migration) => migration.sql), sql].join('\n;reset all;\n') }),
+    // A setting that one migration changes must not affect the next.
+    files: () => ({ [startFile]: startSqlParts.join('\n;reset all;\n') }),
+    // This matches no file.
     keepFiles: /^$/,
     acknowledgesCommit,
     chooseServer: (request) => choosePostgresServer(request, { pinned: server, isDurable }),

@@ -20,7 +20,9 @@ export class CallSites {
   /** Describes the connection whose event the process is handling, if any. */
   connection: string | undefined;
   readonly #project: string;
-  /** The sources of the calls that have not been sent yet, by their text. */
+  /**
+   * The sources of the calls that have not been sent yet, by their text and then their identity.
+   */
   readonly #unsent = new Map<string, Map<object, string | undefined>>();
   /** The source of each call, for drivers that send a call again after reconnecting. */
   readonly #sources = new WeakMap<object, string | undefined>();
@@ -63,6 +65,7 @@ export class CallSites {
   sourceOfMessage(text = ''): string | undefined {
     const calls = this.#unsent.get(text);
     if (calls === undefined) {
+      // Nothing was announced. Trust the stack only if the user's code writes to the socket itself.
       const frames = currentFrames();
       return this.#packagesCalled(frames).length === 0 ? this.source(frames) : undefined;
     }
@@ -92,7 +95,8 @@ export class CallSites {
     const [owner] = this.#packagesCalled(frames);
     const source = this.source(frames);
     const suffix = source === undefined ? '' : `, opened at ${source}`;
-    return `${owner === undefined ? 'its' : `${owner}'s`} connection to ${address}${suffix}`;
+    const whose = owner === undefined ? 'its' : `${owner}'s`;
+    return `${whose} connection to ${address}${suffix}`;
   }
 
   /**
@@ -110,10 +114,8 @@ export class CallSites {
   /** The packages in a stack above the user's code, innermost first. */
   #packagesCalled(frames: readonly string[]): readonly string[] {
     const userIndex = frames.findIndex((frame) => sourceLocation(frame, this.#project) !== null);
-    return frames
-      .slice(0, userIndex < 0 ? undefined : userIndex)
-      .flatMap((frame) => packageOf(frame) ?? [])
-      .filter((name) => name !== 'raft-chaos');
+    const calledFrames = userIndex < 0 ? frames : frames.slice(0, userIndex);
+    return calledFrames.flatMap((frame) => packageOf(frame) ?? []).filter((name) => name !== 'raft-chaos');
   }
 }
 

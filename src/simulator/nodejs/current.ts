@@ -175,9 +175,12 @@ function patchTimers(): void {
   const { setTimeout, setInterval, fetch } = globalThis;
   const real = { setTimeout, setInterval, setImmediate, fetch };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'fetch'] as const) {
-    const override = (...args: readonly unknown[]): unknown =>
-      Reflect.apply((current?.globals?.[name] ?? real[name]) as () => unknown, globalThis, args);
+    const override = (...args: readonly unknown[]): unknown => {
+      const target = current?.globals?.[name] ?? real[name];
+      return Reflect.apply(target as () => unknown, globalThis, args);
+    };
     Object.defineProperty(globalThis, name, {
+      // Inherit the real function's properties, such as `util.promisify.custom`.
       value: Object.setPrototypeOf(override, real[name]),
       writable: true,
       configurable: true,
@@ -234,6 +237,7 @@ function patchProcessMethods(): void {
  */
 function forbidRealConnections(): void {
   intercept(Socket.prototype, 'connect', (args: unknown) => {
+    // The first argument is a port, an options object, or Node's internal `[options, callback]`.
     const [options] = Array.isArray(args) ? args : [args];
     const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
     // If the port is invalid, fall through to Node's implementation, which throws the usual error.
@@ -247,14 +251,19 @@ function forbidRealConnections(): void {
 }
 
 /**
-
  * Redefines a global so that a simulated program's code gets that program's version of it, while
  * harness code still gets the real one.
  */
 function forwardGlobal(name: string): void {
   let real: unknown = Reflect.get(globalThis, name);
-  const get = (): unknown =>
-    current?.globals != null && isUserCode(callStack(get, 1)[0]) ? current.globals[name] : real;
+  const get = (): unknown => {
+    const globals = current?.globals;
+    if (!globals) {
+      return real;
+    }
+    const [caller] = callStack(get, 1);
+    return isUserCode(caller) ? globals[name] : real;
+  };
   const set = (value: unknown): void => {
     real = value;
   };
@@ -266,7 +275,8 @@ function forwardGlobal(name: string): void {
  * `node:vm`.
  */
 export function patchRealm(realm: typeof globalThis): void {
-  // A context may have been given objects of the main realm, which are patched already.
+  // A context may have been given objects of the main realm, which are patched already. Only those
+  // are instances of the main realm's `Object`.
   const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
     realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
   if (needsPatch('Math')) {
@@ -295,8 +305,11 @@ function patchDateClass(real: DateConstructor): DateConstructor {
   const { now } = real;
   const patched: DateConstructor = new Proxy(real, {
     apply: () => new real(now()).toString(),
-    construct: (_, args, newTarget) =>
-      Reflect.construct(real, args.length === 0 ? [now()] : args, newTarget === patched ? real : newTarget),
+    construct: (_, args, newTarget) => {
+      const dateArgs = args.length === 0 ? [now()] : args;
+      const isSubclass = newTarget !== patched;
+      return Reflect.construct(real, dateArgs, isSubclass ? newTarget : real);
+    },
   });
   real.prototype.constructor = patched;
   return patched;
@@ -341,6 +354,7 @@ function patchBlob(): void {
         controller.enqueue(new Uint8Array(content));
       }
       controller.close();
+      // A reader that brought its own buffer sees the end only once its request is answered.
       (controller.byobRequest as unknown as ReadableStreamBYOBRequest | null)?.respond(0);
     };
     return new ReadableStream({ type: 'bytes', pull });

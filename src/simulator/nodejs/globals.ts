@@ -71,6 +71,7 @@ interface GlobalsDeps {
 export function createGlobals(simProcess: SimProcess, { process, timers, crypto, undici }: GlobalsDeps): SimGlobals {
   const { promises: _, ...timerFunctions } = timers;
   const globals: Record<string, unknown> = Object.create(globalThis);
+  // What a program adds to its `globalThis` must also work as a bare identifier.
   const globalProxy = new Proxy(globals, {
     defineProperty: (target, name, property) => {
       if (typeof name === 'string') {
@@ -80,16 +81,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
     },
   });
 
-  const loadUndici = (file: string): Record<string, unknown> => {
-    // If this global is set while undici loads, undici identifies itself as `node` in request
-    // headers.
-    Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
-    try {
-      return undici(file);
-    } finally {
-      Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
-    }
-  };
+  const loadUndici = (file: string) => asPartOfNode(() => undici(file));
 
   const values = {
     process,
@@ -111,7 +103,8 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
     BroadcastChannel: stubFunction('BroadcastChannel'),
     fetch: (...args: readonly unknown[]) => {
       simProcess.callSites?.announce(fetchCall(...args));
-      return Reflect.apply(loadUndici('index.js')['fetch'] as () => unknown, undefined, args);
+      const fetch = loadUndici('index.js')['fetch'] as () => unknown;
+      return Reflect.apply(fetch, undefined, args);
     },
   };
 
@@ -119,11 +112,8 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
     defineValue(globals, name, value);
   }
   for (const [name, file] of Object.entries(webClassFiles)) {
-    defineValue(
-      globals,
-      name,
-      lazyClass(() => loadUndici(file)[name] as Constructor),
-    );
+    const webClass = lazyClass(() => loadUndici(file)[name] as Constructor);
+    defineValue(globals, name, webClass);
   }
 
   // undici stores its settings in these globals, so each program needs its own copies.
@@ -133,10 +123,21 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
   return globals as unknown as SimGlobals;
 }
 
+/** Loads undici so that it identifies itself as `node` in request headers. */
+function asPartOfNode<Exports>(load: () => Exports): Exports {
+  Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
+  try {
+    return load();
+  } finally {
+    Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
+  }
+}
+
 /** The method and path of the request that `fetch` sends for these arguments. */
 function fetchCall(input?: unknown, options?: unknown): string {
   const request = isRecord(input) ? input : {};
-  const method = (isRecord(options) ? options['method'] : undefined) ?? request['method'] ?? 'GET';
+  const overrides = isRecord(options) ? options : {};
+  const method = overrides['method'] ?? request['method'] ?? 'GET';
   const url = URL.parse(String(request['url'] ?? input));
   return `${String(method).toUpperCase()} ${url?.pathname}${url?.search}`;
 }
@@ -182,8 +183,7 @@ function createPerformance(simProcess: SimProcess): object {
  * same virtual time. Node's version compiles on background threads.
  */
 function createSyncWebAssembly(): object {
-  const real = (globalThis as unknown as { readonly WebAssembly: Readonly<Record<'Module' | 'Instance', Constructor>> })
-    .WebAssembly;
+  const real = Reflect.get(globalThis, 'WebAssembly') as Readonly<Record<'Module' | 'Instance', Constructor>>;
   const { Module, Instance } = real;
   return Object.create(null, {
     ...Object.getOwnPropertyDescriptors(real),

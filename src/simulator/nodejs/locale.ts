@@ -38,8 +38,8 @@ export function restoreTimeZone(): void {
 /** Turns a POSIX locale, such as `de_DE.UTF-8`, into a language tag, such as `de-DE`. */
 function localeFromEnv({ LC_ALL, LC_MESSAGES, LANG }: Env): string {
   const posixLocale = LC_ALL ?? LC_MESSAGES ?? LANG ?? '';
-  const [name = 'en_US'] = /^[a-z]{2,3}(_[A-Z]{2})?(?![a-zA-Z])/.exec(posixLocale) ?? [];
-  return name.replace('_', '-');
+  const match = /^[a-z]{2,3}(_[A-Z]{2})?(?![a-zA-Z])/.exec(posixLocale);
+  return match === null ? 'en-US' : match[0].replace('_', '-');
 }
 
 /** Returns the simulated process whose code is running, or null. */
@@ -52,7 +52,7 @@ type Callable = (...args: unknown[]) => unknown;
  * Outside simulated processes, the behaviour is unchanged.
  */
 export function patchLocale(realm: typeof globalThis, currentProcess: GetProcess): void {
-  const intlClasses = Object.getOwnPropertyNames(realm.Intl).filter((name) => /^(?!Locale$)[A-Z]/.test(name));
+  const intlClasses = Object.getOwnPropertyNames(realm.Intl).filter((name) => /^[A-Z]/.test(name) && name !== 'Locale');
   patchLocaleArgument(realm.Intl, intlClasses, 0, currentProcess);
   for (const { prototype } of [realm.Date, realm.Number, realm.BigInt, realm.String]) {
     const methods = Object.getOwnPropertyNames(prototype).filter((name) => name.startsWith('toLocale'));
@@ -72,7 +72,7 @@ function patchLocaleArgument(
   currentProcess: GetProcess,
 ): void {
   const withLocale = (args: unknown[]): unknown[] => {
-    const { env } = currentProcess() ?? {};
+    const env = currentProcess()?.env;
     if (env === undefined) {
       return args;
     }
@@ -81,7 +81,9 @@ function patchLocaleArgument(
     const requested = args[localeIndex];
     const fallback = localeFromEnv(env);
     const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
-    return Object.assign([...args], { [localeIndex]: locales });
+    const patchedArgs = [...args];
+    patchedArgs[localeIndex] = locales;
+    return patchedArgs;
   };
 
   for (const name of names.filter((key) => key in owner)) {
@@ -112,12 +114,13 @@ function patchTimeZoneNames(realm: typeof globalThis, currentProcess: GetProcess
 /** Without an argument, `format` and `formatToParts` would read the real clock. */
 function patchDefaultDate(realm: typeof globalThis, currentProcess: GetProcess): void {
   const { DateTimeFormat } = realm.Intl;
-  const { get: boundFormat } = Object.getOwnPropertyDescriptor(DateTimeFormat.prototype, 'format') ?? {};
+  // `format` is not a method, but a getter that returns a bound function.
+  const getFormat = Object.getOwnPropertyDescriptor(DateTimeFormat.prototype, 'format')?.get;
   const { formatToParts } = DateTimeFormat.prototype;
   const now = (): number | undefined => currentProcess()?.machine.clock.wallMs();
   Object.defineProperty(DateTimeFormat.prototype, 'format', {
     get(this: Intl.DateTimeFormat) {
-      const format = boundFormat?.call(this) as Callable;
+      const format = getFormat?.call(this) as Callable;
       return (date: unknown = now()) => format(date);
     },
   });

@@ -106,15 +106,10 @@ type Condition = 'import' | 'require';
 function resolveFile(id: string, importer: string, condition: Condition): string {
   const path = id.startsWith('file:') ? fileURLToPath(id) : id;
   const { realRequire } = getModuleInfo(importer);
-  const resolveImport = (): string | undefined => {
-    const options = { parentURL: pathToFileURL(importer).href, conditions: ['node', 'module-sync', 'import'] };
-    const url = transpiler.esmResolve(path, { ...options, try: true });
-    return url?.startsWith('file:') ? realpathSync(fileURLToPath(url)) : undefined;
-  };
 
   try {
     const isPackageImport = condition === 'import' && /^[@#\w]/.test(path);
-    const imported = isPackageImport ? resolveImport() : undefined;
+    const imported = isPackageImport ? resolveByImportRules(path, importer) : undefined;
     return imported ?? realRequire.resolve(path);
   } catch (error) {
     // This version of Node does not have the module. Let Node throw its usual error, which packages
@@ -124,7 +119,7 @@ function resolveFile(id: string, importer: string, condition: Condition): string
     }
     // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the
     // `import` resolution rules.
-    const resolved = resolveImport();
+    const resolved = resolveByImportRules(path, importer);
     if (resolved !== undefined) {
       return resolved;
     }
@@ -133,10 +128,18 @@ function resolveFile(id: string, importer: string, condition: Condition): string
   }
 }
 
+/** Returns undefined if `import` would find no file. */
+function resolveByImportRules(id: string, importer: string): string | undefined {
+  const parentURL = pathToFileURL(importer).href;
+  const url = transpiler.esmResolve(id, { parentURL, conditions: ['node', 'module-sync', 'import'], try: true });
+  return url?.startsWith('file:') ? realpathSync(fileURLToPath(url)) : undefined;
+}
+
 /** The modules loaded by one process. As in real Node, each process has its own copies. */
 export class ModuleLoader {
   readonly #options: ModuleLoaderOptions;
   readonly #modules: Record<string, ProgramModule> = Object.create(null);
+  /** The modules whose asynchronous loading has begun. They stay here after it has finished. */
   readonly #loading = new Map<string, PendingModule>();
   readonly #namespaces = new WeakMap<object, object>();
   /**
@@ -162,7 +165,7 @@ export class ModuleLoader {
     const { resolve: realResolve } = getModuleInfo(importer).realRequire;
     const require = (id: string): unknown => this.#findProvided(id) ?? this.#require(id, importer);
     const resolve = (id: string, options?: NodeJS.RequireResolveOptions): string =>
-      isBuiltin(id) || options?.paths ? realResolve(id, options) : this.#resolveRequire(id, importer);
+      isBuiltin(id) || options?.paths ? realResolve(id, options) : this.#resolveThroughHooks(id, importer);
     return Object.assign(require, {
       resolve: Object.assign(resolve, { paths: realResolve.paths }),
       cache: this.#modules,
@@ -173,6 +176,7 @@ export class ModuleLoader {
 
   /** Runs the preloads and then the process's entry module. Resolves to its exports. */
   async runMain(path: string, cwd: string, { requires, imports }: Preloads): Promise<unknown> {
+    // Preloads are resolved as if a file in the working directory had asked for them.
     const preloader = join(cwd, 'NODE_OPTIONS');
     for (const id of requires) {
       this.requireFrom(preloader)(id);
@@ -184,14 +188,14 @@ export class ModuleLoader {
     const file = realpathSync(path);
     this.#mainFile = file;
     if (!getSource(file).isAsync) {
-      return this.#load(file, null);
+      return this.#loadSync(file, null);
     }
     await this.#startLoading(file).done;
     return this.#modules[file]?.exports;
   }
 
   #require(id: string, importer: string): unknown {
-    const exports = this.#load(this.#resolveRequire(id, importer), this.#modules[importer] ?? null);
+    const exports = this.#loadSync(this.#resolveThroughHooks(id, importer), this.#modules[importer] ?? null);
     // An ES module may choose what `require` returns, with an export of this name.
     return Object.hasOwn(exports ?? {}, 'module.exports') ? Reflect.get(exports as object, 'module.exports') : exports;
   }
@@ -206,7 +210,7 @@ export class ModuleLoader {
       return this.#namespaceOf(provided, importer);
     }
     const file = this.#resolve(id, importer, 'import');
-    const exports = this.#load(file, null);
+    const exports = this.#loadSync(file, null);
     const hasNamespace = this.#modules[file] !== undefined && !isData(file) && getSource(file).hasNamespace;
     return hasNamespace ? exports : this.#namespaceOf(exports, importer);
   }
@@ -221,7 +225,8 @@ export class ModuleLoader {
     }
     const file = this.#resolve(id, importer, 'import');
     const isAsync = !this.#options.providedModules?.has(file) && !isData(file) && getSource(file).isAsync;
-    if (!isAsync || (file in this.#modules && !this.#loading.has(file))) {
+    const wasLoadedSync = file in this.#modules && !this.#loading.has(file);
+    if (!isAsync || wasLoadedSync) {
       return this.#importSync(id, importer);
     }
     if (this.#isCircular(file, importer)) {
@@ -234,7 +239,8 @@ export class ModuleLoader {
     }
     // Loading starts only now, because the module's first import may already lead back to the
     // importer.
-    await (this.#loading.get(file) ?? this.#startLoading(file)).done;
+    const pending = this.#loading.get(file) ?? this.#startLoading(file);
+    await pending.done;
     if (importerState !== undefined) {
       importerState.waitsFor = null;
     }
@@ -282,7 +288,7 @@ export class ModuleLoader {
    * Packages such as module-alias and tsconfig-paths resolve aliases by wrapping
    * `Module._resolveFilename`.
    */
-  #resolveRequire(id: string, importer: string): string {
+  #resolveThroughHooks(id: string, importer: string): string {
     return this.#moduleBuiltin._resolveFilename(id, this.#modules[importer] ?? { filename: importer, paths: [] });
   }
 
@@ -292,7 +298,7 @@ export class ModuleLoader {
     );
   }
 
-  #load(file: string, parent: ProgramModule | null): unknown {
+  #loadSync(file: string, parent: ProgramModule | null): unknown {
     const cached = this.#modules[file];
     if (cached !== undefined) {
       return cached.exports;
@@ -353,14 +359,7 @@ export class ModuleLoader {
     const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: getModuleInfo(filename).isUserCode });
     const code = factory(...globalNames.map((name) => globals[name]));
 
-    const reported = new Set<number>();
-    const report = (line: number): void => {
-      if (reached === null || reported.has(line)) {
-        return;
-      }
-      reported.add(line);
-      reached(`${basename(filename)}:${typeScriptLine(filename, line)}`);
-    };
+    const report = createCoverageReporter(filename, reached);
 
     const importModule = inTurns((id, names) => this.import(id, filename, Array.isArray(names) ? names : []));
     const resolveModule = (id: string): string => pathToFileURL(this.#resolve(id, filename, 'import')).href;
@@ -411,6 +410,18 @@ export class ModuleLoader {
       });
     });
   }
+}
+
+/** Returns the function that instrumented code calls in each block. It reports a line only once. */
+function createCoverageReporter(filename: string, reached: ModuleLoaderOptions['reached']): (line: number) => void {
+  const reported = new Set<number>();
+  return (line) => {
+    if (reached === null || reported.has(line)) {
+      return;
+    }
+    reported.add(line);
+    reached(`${basename(filename)}:${typeScriptLine(filename, line)}`);
+  };
 }
 
 type Import = (id: string, names?: unknown) => Promise<unknown>;

@@ -28,6 +28,15 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^fs\.(promises\.)?watch/, 'Turn off file watching, as NODE_ENV=production often does, or use --backend docker.'],
 ];
 
+function findRemedy(apiName: string): string | undefined {
+  for (const [pattern, remedy] of remedies) {
+    if (pattern.test(apiName)) {
+      return remedy;
+    }
+  }
+  return undefined;
+}
+
 /** Thrown by Node functions that would let a program escape the simulation. */
 export class NotSimulatedError extends Error {
   override readonly name = 'NotSimulated';
@@ -38,7 +47,7 @@ export class NotSimulatedError extends Error {
    * `apiName` is the function's name, such as `dgram.createSocket`. The message includes the
    * program's call site.
    */
-  constructor(apiName: string, remedy = remedies.find(([pattern]) => pattern.test(apiName))?.[1]) {
+  constructor(apiName: string, remedy = findRemedy(apiName)) {
     super(`${apiName} is not simulated${currentRefusals()?.callSite() ?? ''}`);
     this.remedy = remedy;
   }
@@ -97,6 +106,7 @@ export function createPlaceholder(): unknown {
       if (key === Symbol.iterator) {
         return () => [].values();
       }
+      // With a `then`, awaiting the placeholder would never end.
       return key === 'then' || typeof key === 'symbol' ? undefined : placeholder;
     },
   });

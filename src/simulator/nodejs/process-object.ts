@@ -36,6 +36,7 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
     simProcess.terminate(new Error(reason));
     throw new ProcessExitError(reason);
   };
+  // Each start of a node gets another process ID.
   const simPid = 100 + startup.start;
 
   const overrides: Record<string, unknown> = {
@@ -69,11 +70,11 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
       if (pid !== simPid) {
         throw Object.assign(new Error('kill ESRCH'), { code: 'ESRCH', syscall: 'kill' });
       }
+      // Signal 0 only tests whether the process exists.
       if (signalArg === 0) {
         return true;
       }
-      // The signal is given by its name or by its number.
-      const [signal = String(signalArg)] = Object.entries(signals).find((entry) => entry.includes(signalArg)) ?? [];
+      const signal = signalName(signalArg);
       if (emitter.listenerCount(signal) === 0) {
         return terminate(`the program sent itself ${signal}`);
       }
@@ -96,14 +97,23 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
   return processObject;
 }
 
+function signalName(nameOrNumber: string | number): string {
+  for (const [name, number] of Object.entries(signals)) {
+    if (number === nameOrNumber) {
+      return name;
+    }
+  }
+  return String(nameOrNumber);
+}
+
 /**
  * Gives a program's `process` its own listeners. It would otherwise inherit those of the real one.
  */
 function forwardEmitterMethods(processObject: NodeJS.Process, emitter: EventEmitter): void {
   for (const name of emitterMethods) {
-    const method = (emitter as unknown as Record<string, (...values: unknown[]) => unknown>)[name];
+    const method = Reflect.get(emitter, name) as (...values: unknown[]) => unknown;
     const value = (...values: unknown[]): unknown => {
-      const result = method?.apply(emitter, values);
+      const result = method.apply(emitter, values);
       return result === emitter ? processObject : result;
     };
     Object.defineProperty(processObject, name, { value, writable: true, configurable: true });

@@ -71,6 +71,7 @@ export function getSource(file: string): ProgramSource {
 }
 
 export function getCompiledCode(file: string, options: CompileOptions): ProgramCode {
+  // Number the four combinations of the options.
   const kind = 2 * Number(options.mustBeSync) + Number(options.isInstrumented);
   const cache = getOrCreate(codeCache, kind, () => new Map());
   return getOrCreate(cache, file, () => runAsHarness(() => compile(file, options)));
@@ -84,16 +85,19 @@ const jsonFactories = new Map<string, () => unknown>();
  * tables at each start.
  */
 export function loadJson(file: string): unknown {
-  return getOrCreate(jsonFactories, file, () => {
-    const text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
-    const parse = (): unknown => JSON.parse(text);
-    // Parsing also rejects all text that is not JSON. In a literal, the key `__proto__` would set
-    // the prototype.
-    if (JSON.stringify(parse()).includes('"__proto__"')) {
-      return parse;
-    }
-    return new Script(`() => (${text})`, { filename: file }).runInThisContext();
-  })();
+  const createCopy = getOrCreate(jsonFactories, file, () => compileJson(file));
+  return createCopy();
+}
+
+function compileJson(file: string): () => unknown {
+  const text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
+  // Parse the text first, so that nothing but JSON is compiled.
+  const normalized = JSON.stringify(JSON.parse(text));
+  // In a literal, the key `__proto__` would set the prototype.
+  if (normalized.includes('"__proto__"')) {
+    return () => JSON.parse(text);
+  }
+  return new Script(`() => (${text})`, { filename: file }).runInThisContext();
 }
 
 /**
@@ -137,13 +141,19 @@ function findImportCalls(code: string, offsets: readonly number[]): readonly num
  */
 const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
 
+/** How far before an `import()` the start of such a string is looked for. */
+const lookBehindChars = 200;
+
 /**
  * Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts
  * the transpiler has done that, except for code in strings.
  */
 function rewriteDynamicImports(code: string, { isScript }: { readonly isScript: boolean }): string {
   const offsets = [...code.matchAll(possibleImport)].map(({ index }) => index);
-  const inStrings = offsets.filter((offset) => beforeCodeInString.test(code.slice(Math.max(0, offset - 200), offset)));
+  const inStrings = offsets.filter((offset) => {
+    const textBefore = code.slice(Math.max(0, offset - lookBehindChars), offset);
+    return beforeCodeInString.test(textBefore);
+  });
   const calls = isScript ? findImportCalls(code, offsets) : [];
   return replaceImportsAt(code, [...inStrings, ...calls], 'jitiImport');
 }

@@ -53,6 +53,7 @@ export class Program {
     const process = createProcessObject(simProcess, { ...options, arguments: [file, ...options.arguments] });
     const timers = createTimersModule(simProcess);
     const crypto = createCryptoModule(simProcess);
+    // The loader is created below, because it needs the built-in modules, which need this.
     const requireFrom = (from: string): NodeJS.Require => modules.requireFrom(from);
     const builtin = createBuiltins(simProcess, {
       process,
@@ -98,24 +99,25 @@ export class Program {
   run(): Promise<unknown> {
     const { clock } = this.process.machine;
     return clock.promise((resolve) => {
-      this.process.schedule(0, () => {
-        this.process.phase = 'timers';
-        // Remember `Module.prototype.require`, to notice if the program replaces it.
-        const { prototype } = this.builtin('module') as { readonly prototype: { readonly require: unknown } };
-        const { require } = prototype;
-        // No rejection handler is needed, because an error in the entry module is handled like any
-        // other uncaught error.
-        void this.#modules
-          .runMain(this.#file, this.process.cwd, parseNodeOptions(this.process.env['NODE_OPTIONS']))
-          .then((exports) => {
-            if (prototype.require !== require) {
-              this.process.machine.warn?.(
-                'hooks on `require`, with which OpenTelemetry and Sentry instrument packages, did not run',
-              );
-            }
-            resolve(exports);
-          });
-      });
+      this.process.schedule(0, () => this.#runMain(resolve));
+    });
+  }
+
+  #runMain(onLoaded: (exports: unknown) => void): void {
+    this.process.phase = 'timers';
+    // Remember `Module.prototype.require`, to notice if the program replaces it.
+    const { prototype } = this.builtin('module') as { readonly prototype: { readonly require: unknown } };
+    const originalRequire = prototype.require;
+
+    const { cwd, env, machine } = this.process;
+    const preloads = parseNodeOptions(env['NODE_OPTIONS']);
+    // No rejection handler is needed, because an error in the entry module is handled like any
+    // other uncaught error.
+    void this.#modules.runMain(this.#file, cwd, preloads).then((exports) => {
+      if (prototype.require !== originalRequire) {
+        machine.warn?.('hooks on `require`, with which OpenTelemetry and Sentry instrument packages, did not run');
+      }
+      onLoaded(exports);
     });
   }
 
@@ -130,9 +132,8 @@ export class Program {
       const timer = process.machine.clock.setTimer(timeoutMs, () => {
         const suffix = otherPorts.length === 0 ? '' : `, but on ${otherPorts.join(' and ')}`;
         const remedy = 'fix `port` in the system definition, or listen on process.env.PORT';
-        reject(
-          new Error(`after ${timeoutMs / 1000} s the program does not listen on port ${port}${suffix}: ${remedy}`),
-        );
+        const problem = `after ${timeoutMs / 1000} s the program does not listen on port ${port}${suffix}`;
+        reject(new Error(`${problem}: ${remedy}`));
       });
 
       process.onExit = reject;

@@ -121,15 +121,16 @@ export class Refusals {
 
     const { exitCode } = reason as { readonly exitCode?: number };
     const { machine, isServing } = this.#process;
-    // The first start has survived what this one printed, so the reason is another, such as a
-    // database that is down.
+    // If a restart fails, the refusals in its output are not to blame, because the first start
+    // survived the same ones. The reason is another, such as a database that is down.
     if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) {
       return reason;
     }
 
+    // An exit with a failure status has no error to inspect, so look at what the program printed.
     const evidence = exitCode ? this.#recentOutput() : inspect(reason, { depth: 10 });
-    const [, cause] = [...this.#errors].findLast(([text]) => evidence.includes(text)) ?? [];
-    return cause ?? reason;
+    const lastMentioned = [...this.#errors.keys()].findLast((text) => evidence.includes(text));
+    return lastMentioned === undefined ? reason : this.#errors.get(lastMentioned)!;
   }
 
   #recentOutput(): string {

@@ -36,6 +36,11 @@ const turnMs = 0.0105;
 /** The time from one phase to a later one of the same turn. */
 const phaseMs = 0.001;
 
+/** The least difference between two readings of the monotonic clock. */
+const clockTickNs = 1000;
+/** Readings that get further ahead of virtual time than this are a busy wait. */
+const busyWaitLeadNs = 1e6;
+
 /** Node's exit status if a listener for uncaught errors throws. */
 const handlerFailureStatus = 7;
 
@@ -123,9 +128,10 @@ export class SimProcess {
    * `#phaseNs`. Once time advances, the phase defaults to `sockets`.
    */
   #phase: Phase = 'sockets';
-  #phaseNs = -1;
+  #phaseNs: number | null = null;
   #needsExtraTurns = false;
   #lastReadNs = Number.NEGATIVE_INFINITY;
+  /** How far busy waits have moved `readClockNs` ahead of virtual time. */
   #busyNs = 0;
 
   constructor(machine: ProgramMachine, { project, start, exitsWhenIdle }: SimProcessOptions) {
@@ -157,10 +163,10 @@ export class SimProcess {
    */
   readClockNs(): number {
     const nowNs = this.machine.clock.nowNs() + this.#busyNs;
-    this.#lastReadNs = Math.max(nowNs, this.#lastReadNs + 1000);
+    this.#lastReadNs = Math.max(nowNs, this.#lastReadNs + clockTickNs);
     // A busy wait gets far ahead of virtual time. Keep that lead, or the readings would stand still
     // until virtual time has caught up.
-    this.#busyNs += Math.max(0, this.#lastReadNs - nowNs - 1e6);
+    this.#busyNs += Math.max(0, this.#lastReadNs - nowNs - busyWaitLeadNs);
     return this.#lastReadNs;
   }
 
@@ -220,8 +226,9 @@ export class SimProcess {
   /** Calls `action` when the event loop next reaches the given phase. */
   scheduleInPhase(phase: Phase, action: () => void): void {
     const currentIndex = phases.indexOf(this.phase);
-    const isAfterSockets = currentIndex >= phases.indexOf('sockets') && phases.indexOf(phase) > currentIndex;
-    this.schedule(isAfterSockets ? phaseMs : turnMs, () => {
+    // From `timers`, even a later phase is a whole turn away, because the loop polls first.
+    const isLaterInThisTurn = currentIndex >= phases.indexOf('sockets') && phases.indexOf(phase) > currentIndex;
+    this.schedule(isLaterInThisTurn ? phaseMs : turnMs, () => {
       this.phase = phase;
       action();
     });
@@ -321,10 +328,12 @@ export class SimProcess {
   }
 
   #translateFrame(line: string): string {
-    const [location] = line.startsWith(' ') ? parseStack(line) : [];
-    return location === undefined
-      ? line
-      : line.replace(location, () => sourceLocation(location, this.#project) ?? location);
+    // Frames are indented.
+    const location = line.startsWith(' ') ? parseStack(line)[0] : undefined;
+    if (location === undefined) {
+      return line;
+    }
+    return line.replace(location, () => sourceLocation(location, this.#project) ?? location);
   }
 
   /**
@@ -363,7 +372,8 @@ export class SimProcess {
     if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) {
       return;
     }
-    this.print(`${warning.code === undefined ? '' : `[${warning.code}] `}${warning.name}: ${warning.message}\n`);
+    const codePrefix = warning.code === undefined ? '' : `[${warning.code}] `;
+    this.print(`${codePrefix}${warning.name}: ${warning.message}\n`);
     this.emit('warning', warning);
   }
 
@@ -432,7 +442,8 @@ function formatError(error: unknown): string {
     return String(error);
   }
   const lines = (error.stack ?? error.message).split('\n');
-  return lines.filter((line) => !/^ +at /.test(line) || !line.includes(harnessFolder)).join('\n');
+  const isHarnessFrame = (line: string): boolean => /^ +at /.test(line) && line.includes(harnessFolder);
+  return lines.filter((line) => !isHarnessFrame(line)).join('\n');
 }
 
 const harnessFolder = dirname(dirname(import.meta.dirname));

@@ -103,15 +103,19 @@ async function startProgram(
 
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated
   // immediately.
-  const onTerminate = (end: () => void): void => {
-    if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) {
-      end();
-    }
-  };
-  machine.onTerminate(() => machine.clock.promise((resolve) => onTerminate(() => resolve(null))));
+  machine.onTerminate(() =>
+    machine.clock.promise((resolve) => {
+      const isHandled = program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM);
+      if (!isHandled) {
+        resolve(null);
+      }
+    }),
+  );
 
   const timeoutMs = system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
-  const mustListen = system.ready?.node === undefined || cluster.nodes.some((each) => each.name === name);
+  // Only a dependency with a readiness check of its own may do without a port.
+  const isSystemNode = cluster.nodes.some((each) => each.name === name);
+  const mustListen = isSystemNode || system.ready?.node === undefined;
   const started = mustListen
     ? program.waitForPort(system.port, timeoutMs)
     : program.waitForUptime(Math.min(portlessStartMs, timeoutMs));
@@ -151,6 +155,7 @@ async function startFunction(
 
 /** Loads a system's module inside a simulated machine. */
 async function loadSystemModule(machine: SimulatedMachine, definition: SystemDefinition, module: SystemModule | null) {
+  // Without a module no file is run, but the process still needs a path to derive its folder from.
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const providedModules = module?.harnessModules;
   const { incarnation } = machine;

@@ -42,10 +42,11 @@ export function registerSourceMaps(file: string, text: string, positions: string
   if (isInPackage(file) || !isUserCode(file)) {
     return;
   }
-  const builtMap = [...text.matchAll(/^\/\/[#@] sourceMappingURL=(.+)$/gm)].at(-1)?.[1]?.trim() ?? null;
+  const lastMapComment = [...text.matchAll(/^\/\/[#@] sourceMappingURL=(.+)$/gm)].at(-1);
+  const mapUrl = lastMapComment?.[1]?.trim() ?? null;
   translations.set(file, {
     toFile: lazily(() => readCodePositions(positions)),
-    toSource: lazily(() => readSourceMap(file, builtMap)),
+    toSource: lazily(() => readSourceMap(file, mapUrl)),
   });
 }
 
@@ -56,14 +57,14 @@ export function registerSourceMaps(file: string, text: string, positions: string
  */
 export function sourceLocation(location: string, project: string): string | null {
   const [, file = '', line, column] = /^(.*):(\d+):(\d+)$/.exec(location) ?? [];
-  const { toFile, toSource } = translations.get(file) ?? {};
-  if (toFile === undefined || toSource === undefined) {
+  const translation = translations.get(file);
+  if (translation === undefined) {
     return null;
   }
 
   const running = { file, line: Number(line), column: Number(column) };
-  const inFile = toFile(running) ?? running;
-  const source = toSource(inFile) ?? inFile;
+  const inFile = translation.toFile(running) ?? running;
+  const source = translation.toSource(inFile) ?? inFile;
   // A bundle also contains packages.
   if (isInPackage(source.file)) {
     return null;
@@ -72,7 +73,8 @@ export function sourceLocation(location: string, project: string): string | null
   // Node resolves the symbolic links in the paths of imported files, but the path of the program is
   // as the user gave it.
   const root = source.file.startsWith(project) ? project : realpathSync(project);
-  return `${isAbsolute(source.file) ? relative(root, source.file) : source.file}:${source.line}:${source.column}`;
+  const path = isAbsolute(source.file) ? relative(root, source.file) : source.file;
+  return `${path}:${source.line}:${source.column}`;
 }
 
 /**
@@ -80,13 +82,17 @@ export function sourceLocation(location: string, project: string): string | null
  * they are.
  */
 export function typeScriptLine(file: string, line: number): number {
-  const end = { file, line, column: Number.MAX_SAFE_INTEGER };
-  return (isTypeScript(file) ? translations.get(file)?.toSource(end)?.line : undefined) ?? line;
+  if (!isTypeScript(file)) {
+    return line;
+  }
+  const endOfLine = { file, line, column: Number.MAX_SAFE_INTEGER };
+  const source = translations.get(file)?.toSource(endOfLine);
+  return source?.line ?? line;
 }
 
 /**
  * Creates a translation only when it is first needed, because most runs never look at a stack.
- * Every log line and call then repeats the same few.
+ * Its results are cached, because log lines and calls ask for the same few positions.
  */
 function lazily(create: () => Translate): Translate {
   let translate: Translate | undefined;
@@ -108,26 +114,35 @@ function readCodePositions(json: string): Translate {
   };
 }
 
+/** Reads a map that is inline or in a file of its own. Its sources are relative to `folder`. */
+function loadMapText(file: string, url: string): { readonly json: string; readonly folder: string } {
+  const base64 = /^data:[^,]*;base64,(.*)$/.exec(url)?.[1];
+  if (base64 !== undefined) {
+    return { json: Buffer.from(base64, 'base64').toString(), folder: dirname(file) };
+  }
+  const path = resolve(dirname(file), decodeURIComponent(url));
+  return { json: readFileSync(path, 'utf8'), folder: dirname(path) };
+}
+
 function readSourceMap(file: string, url: string | null): Translate {
   if (url === null) {
     return () => null;
   }
   try {
-    const [, base64] = /^data:[^,]*;base64,(.*)$/.exec(url) ?? [];
-    const path = base64 === undefined ? resolve(dirname(file), decodeURIComponent(url)) : file;
-    const json = base64 === undefined ? readFileSync(path, 'utf8') : Buffer.from(base64, 'base64').toString();
+    const { json, folder } = loadMapText(file, url);
     const payload = JSON.parse(json) as SourceMapPayload;
     const map = new SourceMap(payload);
 
     return ({ line, column }) => {
+      // A source map counts from 0, and returns an entry of an earlier line if this one has none.
       const entry = map.findEntry(line - 1, column - 1);
       if (!('originalLine' in entry) || entry.generatedLine !== line - 1 || !entry.originalSource) {
         return null;
       }
       const name = entry.originalSource.replace(/^file:\/\//, '');
-      // webpack names a file by its path in the project.
+      // webpack names a file by its path in the project, as in `webpack://shop/./src/db.ts`.
       const [, inProject] = /^webpack:\/\/(?:@[^/]+\/)?[^/]*\/(?:\.\/)?(.*)$/.exec(name) ?? [];
-      const source = inProject ?? resolve(dirname(path), String(payload.sourceRoot ?? ''), name);
+      const source = inProject ?? resolve(folder, String(payload.sourceRoot ?? ''), name);
       return { file: source, line: entry.originalLine + 1, column: entry.originalColumn + 1 };
     };
   } catch {

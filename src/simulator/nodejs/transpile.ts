@@ -48,7 +48,7 @@ export function transpile(file: SourceFile, isInstrumented: boolean): string {
 
 /** jiti does not throw for a syntax error. It returns a module that exports the error. */
 function throwOnSyntaxError(code: string, filename: string): string {
-  const [, json] = /^exports\.__JITI_ERROR__ = (\{.*)$/s.exec(code) ?? [];
+  const json = /^exports\.__JITI_ERROR__ = (\{.*)$/s.exec(code)?.[1];
   if (json === undefined) {
     return code;
   }
@@ -110,48 +110,68 @@ export type CodePositions = readonly (readonly [line: number, column: number, fi
 
 export const positionsMarker = '\n// positions: ';
 
-/** Matches the kinds of node that a stack frame can point at. */
-const frameNodeType = /^((Optional)?(Call|Member)|New|Await)Expression$|^(Expression|Return|Throw)Statement$/;
+/** The kinds of node that a stack frame can point at. */
+const frameNodeTypes = new Set([
+  'CallExpression',
+  'OptionalCallExpression',
+  'MemberExpression',
+  'OptionalMemberExpression',
+  'NewExpression',
+  'AwaitExpression',
+  'ExpressionStatement',
+  'ReturnStatement',
+  'ThrowStatement',
+]);
 
 /**
  * A Babel plugin that appends a `CodePositions` to the code. Translation moves imports and class
  * fields, and with them other lines, and the Babel in jiti cannot make source maps. So the code is
  * parsed again, and its nodes are paired with those that it was generated from.
  */
-function appendPositions({ types, parseSync }: Babel): object {
-  const positionsIn = (root: SyntaxNode) => {
-    const nodes: SyntaxNode[] = [];
-    types.traverseFast(root, (node) => {
-      if (frameNodeType.test(node.type)) {
-        nodes.push(node);
-      }
-    });
-    return nodes.map((node) => (node.property ?? node).loc?.start);
-  };
-  const positionsInCode = (code: string) => {
-    const parserOpts = { errorRecovery: true, allowAwaitOutsideFunction: true };
-    try {
-      return positionsIn(parseSync(code, { configFile: false, babelrc: false, sourceType: 'script', parserOpts }));
-    } catch {
-      // Only V8 decides whether the code is valid.
-      return [];
-    }
-  };
-
+function appendPositions(babel: Babel): object {
   type Generate = (root: SyntaxNode, options: object, source: string) => { readonly code: string };
   return {
     generatorOverride: (root: SyntaxNode, options: object, source: string, generate: Generate) => {
       const { code } = generate(root, options, source);
-      const before = positionsIn(root);
-      const after = positionsInCode(code);
-      const canPair = before.length === after.length;
-      const table = (canPair ? after : []).flatMap((to, index) => {
-        const from = before[index];
-        return to && from ? [[to.line, to.column + 1, from.line, from.column + 1]] : [];
-      });
+      const table = pairPositions(positionsInTree(babel, root), positionsInCode(babel, code));
       return { code: `${code}${positionsMarker}${JSON.stringify(table)}` };
     },
   };
+}
+
+/** Babel's columns count from 0. A node that a plugin has added has no position. */
+type NodePositions = readonly ({ readonly line: number; readonly column: number } | undefined)[];
+
+function positionsInTree({ types }: Babel, root: SyntaxNode): NodePositions {
+  const nodes: SyntaxNode[] = [];
+  types.traverseFast(root, (node) => {
+    if (frameNodeTypes.has(node.type)) {
+      nodes.push(node);
+    }
+  });
+  // In `a.b`, a stack frame points at `b`.
+  return nodes.map((node) => (node.property ?? node).loc?.start);
+}
+
+function positionsInCode(babel: Babel, code: string): NodePositions {
+  const parserOpts = { errorRecovery: true, allowAwaitOutsideFunction: true };
+  try {
+    const root = babel.parseSync(code, { configFile: false, babelrc: false, sourceType: 'script', parserOpts });
+    return positionsInTree(babel, root);
+  } catch {
+    // Only V8 decides whether the code is valid.
+    return [];
+  }
+}
+
+function pairPositions(inFile: NodePositions, inCode: NodePositions): CodePositions {
+  if (inFile.length !== inCode.length) {
+    return [];
+  }
+  return inCode.flatMap((to, index) => {
+    const from = inFile[index];
+    return to && from ? [[to.line, to.column + 1, from.line, from.column + 1] as const] : [];
+  });
 }
 
 interface ModulePath {
@@ -201,9 +221,8 @@ function checkImports({ template }: Babel): object {
         if (names.length === 0 || !path.node.source.value.startsWith('.')) {
           return;
         }
-        path.insertAfter(
-          template.statement.ast(`await jitiImport(...${JSON.stringify([path.node.source.value, names])});`),
-        );
+        const args = JSON.stringify([path.node.source.value, names]);
+        path.insertAfter(template.statement.ast(`await jitiImport(...${args});`));
       },
     },
   };

@@ -63,13 +63,9 @@ export class TypeScriptCompiler {
     }
 
     if (!this.#outputs.has(file)) {
-      const json = cachedCode(
-        [compilerVersion(), file, tsconfig, packageType(file)],
-        () => JSON.stringify(withoutWatchdog(() => this.#compileWithImports(file))),
-        (cached) => Object.entries(JSON.parse(cached).inputs).every(([path, digest]) => this.#digest(path) === digest),
-      );
-      for (const entry of Object.entries((JSON.parse(json) as Compilation).outputs)) {
-        this.#outputs.set(...entry);
+      const { outputs } = this.#compileOrReadCache(file);
+      for (const [path, output] of Object.entries(outputs)) {
+        this.#outputs.set(path, output);
       }
     }
 
@@ -81,6 +77,17 @@ export class TypeScriptCompiler {
     return output.code;
   }
 
+  #compileOrReadCache(file: string): Compilation {
+    const key = [compilerVersion(), file, findTsconfig(file), packageType(file)];
+    const compile = (): string => JSON.stringify(withoutWatchdog(() => this.#compileWithImports(file)));
+    return JSON.parse(cachedCode(key, compile, (cached) => this.#isUpToDate(JSON.parse(cached))));
+  }
+
+  #isUpToDate({ inputs }: Compilation): boolean {
+    return Object.entries(inputs).every(([path, digest]) => this.#digest(path) === digest);
+  }
+
+  /** Returns null if the path is missing. A path that ends with a slash stands for a folder. */
   #digest(path: string): string | null {
     return getOrCreate(this.#digests, path, () => {
       if (path.endsWith('/')) {
@@ -140,14 +147,17 @@ export class TypeScriptCompiler {
     const create = (isIncluded: (file: string) => boolean) =>
       ts.createProgram([root], options, {
         ...host,
-        getSourceFile: (file, format) =>
-          isIncluded(file) && host.fileExists(file)
-            ? getOrCreate(parsedFiles, JSON.stringify([file, options]), () => host.getSourceFile(file, format))
-            : undefined,
+        getSourceFile: (file, format) => {
+          if (!isIncluded(file) || !host.fileExists(file)) {
+            return undefined;
+          }
+          const key = JSON.stringify([file, options]);
+          return getOrCreate(parsedFiles, key, () => host.getSourceFile(file, format));
+        },
       });
-    const program = create(
-      (file) => !isInPackage(file) || file === root || /\bconst enum /.test(host.readFile(file) ?? ''),
-    );
+
+    const hasConstEnum = (file: string): boolean => /\bconst enum /.test(host.readFile(file) ?? '');
+    const program = create((file) => !isInPackage(file) || file === root || hasConstEnum(file));
     const hasDecorators = program.getSourceFiles().some(({ text }) => decoratorPattern.test(text));
     return options.emitDecoratorMetadata === true && hasDecorators ? create(() => true) : program;
   }
@@ -155,6 +165,7 @@ export class TypeScriptCompiler {
 
 let version: readonly string[] | undefined;
 
+/** The texts whose change makes the cache stale: TypeScript's manifest, and our own code. */
 function compilerVersion(): readonly string[] {
   const manifest = createRequire(import.meta.url).resolve('typescript/package.json');
   const ownFiles = [import.meta.filename, import.meta.filename.replace(/typescript-compiler(?=\.\w+$)/, 'tsconfig')];
@@ -162,8 +173,22 @@ function compilerVersion(): readonly string[] {
   return version;
 }
 
-/** The options that only say what to write where. */
-const outputOptionPattern = /^(noEmit|out|declaration|emitDeclaration|composite|incremental|source|mapRoot|inline)/;
+/** The prefixes of the options that only say what to write where. */
+const outputOptionPrefixes = [
+  'noEmit',
+  'out',
+  'declaration',
+  'emitDeclaration',
+  'composite',
+  'incremental',
+  'source',
+  'mapRoot',
+  'inline',
+];
+
+function isOutputOption(name: string): boolean {
+  return outputOptionPrefixes.some((prefix) => name.startsWith(prefix));
+}
 
 /**
  * Adapts a project's options, so that each file gets self-contained code that every supported
@@ -182,7 +207,7 @@ function emitOptions(project: TypeScript.CompilerOptions, file: string): TypeScr
       };
 
   return {
-    ...Object.fromEntries(Object.entries(project).filter(([name]) => !outputOptionPattern.test(name))),
+    ...Object.fromEntries(Object.entries(project).filter(([name]) => !isOutputOption(name))),
     ...moduleOptions,
     target: ScriptTarget.ES2022,
     useDefineForClassFields: project.useDefineForClassFields ?? target >= ScriptTarget.ES2022,
@@ -214,13 +239,18 @@ function emit(
 
   let output: Output | undefined;
   const write = (_: string, code: string): void => {
-    // Without `esModuleInterop`, `import * as f` yields the module itself, which may be called.
-    // Default imports still get the interop, as in tsx.
-    const blank = (name: string): string => ' '.repeat(name.length);
-    output = { code: project.esModuleInterop === false ? code.replace(/__importStar(?=\(require)/g, blank) : code };
+    output = { code: project.esModuleInterop === false ? withoutImportStar(code) : code };
   };
   program.emit(source, write, undefined, false, { after: [rewriteAliases(host)] });
   return output;
+}
+
+/**
+ * Without `esModuleInterop`, `import * as f` yields the module itself, which may be called. Default
+ * imports still get the interop, as in tsx. Spaces replace the helper, to keep the columns.
+ */
+function withoutImportStar(code: string): string {
+  return code.replace(/__importStar(?=\(require)/g, (name) => ' '.repeat(name.length));
 }
 
 /**
@@ -230,17 +260,6 @@ function emit(
  */
 function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
   const ts = loadTypeScript();
-  const specifierOf = (node: TypeScript.Node): TypeScript.Node | undefined => {
-    if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) {
-      return node.moduleSpecifier;
-    }
-    if (!ts.isCallExpression(node)) {
-      return undefined;
-    }
-    const { expression: callee } = node;
-    const isRequire = ts.isIdentifier(callee) && callee.text === 'require';
-    return isRequire || callee.kind === ts.SyntaxKind.ImportKeyword ? node.arguments[0] : undefined;
-  };
 
   return (context) => (source) => {
     const rewrite = ({ text }: TypeScript.StringLiteral): TypeScript.Node => {
@@ -250,13 +269,27 @@ function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFa
     const visit = <Node extends TypeScript.Node>(node: Node): Node =>
       ts.visitEachChild(
         node,
-        (child) => (ts.isStringLiteral(child) && child === specifierOf(node) ? rewrite(child) : visit(child)),
+        (child) => (ts.isStringLiteral(child) && child === specifierOf(ts, node) ? rewrite(child) : visit(child)),
         context,
       );
     return visit(source);
   };
 }
 
+/** The node that names the module in an import, a re-export or a `require`. */
+function specifierOf(ts: ReturnType<typeof loadTypeScript>, node: TypeScript.Node): TypeScript.Node | undefined {
+  if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) {
+    return node.moduleSpecifier;
+  }
+  if (!ts.isCallExpression(node)) {
+    return undefined;
+  }
+  const { expression: callee } = node;
+  const isRequire = ts.isIdentifier(callee) && callee.text === 'require';
+  return isRequire || callee.kind === ts.SyntaxKind.ImportKeyword ? node.arguments[0] : undefined;
+}
+
+/** The file that a specifier must be pointed at, or null if it can stay as it is. */
 function resolveAlias(
   specifier: string,
   importer: string,

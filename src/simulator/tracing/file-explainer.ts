@@ -45,6 +45,8 @@ interface ChangedFile {
   isAtRisk: boolean;
 }
 
+const unchangedFile = { isUnsynced: false, isRelevant: false, isUnread: false, size: 0, isAtRisk: false };
+
 /** The importance of each kind of step, from 1 (essential) to 6 (routine). */
 const priorities = { dataLoss: 1, relevant: 2, suspectNode: 3, other: 5 } as const;
 
@@ -80,35 +82,51 @@ export class FileCallExplainer {
    * it. Calls must be passed in chronological order.
    */
   explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
-    const { node, call, path, text = '', error } = traced;
-    const tracked = this.#files.get(`${node} ${path}`);
-    const file = tracked ?? { isUnsynced: false, isRelevant: false, isUnread: false, size: 0, isAtRisk: false };
-    const isRelevant = file.isRelevant || this.#isRelevant(text);
-    const isSuspect = this.#suspectNodes.includes(node);
-    const isReading = call === 'open' || call === 'read';
-    const loss = isReading ? describeLoss(traced, file) : null;
-    const step = { timeNs, kind: 'event', nodes: [node], text: describeCall(traced, file, loss) } as const;
+    const file = this.#files.get(`${traced.node} ${traced.path}`);
+    if (traced.call === 'open' || traced.call === 'read') {
+      return file === undefined ? null : this.#explainRead(timeNs, traced, file);
+    }
+    return this.#explainChange(timeNs, traced, file ?? { ...unchangedFile });
+  }
 
-    if (isReading) {
-      const isOmitted = tracked === undefined || isRoutineRead(traced, file);
-      file.isUnread = call === 'open';
-      if (isOmitted) {
-        return null;
-      }
-      const lacksRelevantData = file.isRelevant && !this.#isRelevant(text);
-      if (loss !== null && (isSuspect || lacksRelevantData)) {
-        return { ...step, priority: priorities.dataLoss, isViolation: true, isDataLoss: true };
-      }
-    } else if (error === undefined || error === 'interrupted') {
+  #explainRead(timeNs: number, traced: TracedFileCall, file: ChangedFile): ExplanationStep | null {
+    const { node, call, text = '' } = traced;
+    const loss = describeLoss(traced, file);
+    const isRoutine = isRoutineRead(traced, file);
+    file.isUnread = call === 'open';
+    if (isRoutine) {
+      return null;
+    }
+
+    const step = { timeNs, kind: 'event', nodes: [node], text: describeCall(traced, file, loss) } as const;
+    const hasRelevantData = this.#isRelevant(text);
+    const lacksRelevantData = file.isRelevant && !hasRelevantData;
+    if (loss !== null && (this.#suspectNodes.includes(node) || lacksRelevantData)) {
+      return { ...step, priority: priorities.dataLoss, isViolation: true, isDataLoss: true };
+    }
+    const isRelevant = file.isRelevant || hasRelevantData;
+    return { ...step, priority: this.#priorityOf(traced, isRelevant), groupKey: groupKeyOf(traced) };
+  }
+
+  #explainChange(timeNs: number, traced: TracedFileCall, file: ChangedFile): ExplanationStep {
+    const { node, text: data = '', error } = traced;
+    const isRelevant = file.isRelevant || this.#isRelevant(data);
+    // Describe the call first, because its text depends on the file's state before it.
+    const text = describeCall(traced, file, null);
+    if (error === undefined || error === 'interrupted') {
       this.#applyChange(traced, file);
       file.isRelevant = isRelevant && file.isUnsynced;
     }
 
-    let priority: ExplanationStep['priority'] = isSuspect ? priorities.suspectNode : priorities.other;
+    const priority = this.#priorityOf(traced, isRelevant);
+    return { timeNs, kind: 'event', nodes: [node], text, priority, groupKey: groupKeyOf(traced) };
+  }
+
+  #priorityOf({ node, error }: TracedFileCall, isRelevant: boolean): ExplanationStep['priority'] {
     if (isRelevant || error === 'interrupted') {
-      priority = priorities.relevant;
+      return priorities.relevant;
     }
-    return { ...step, priority, groupKey: `${node} ${call} ${path}` };
+    return this.#suspectNodes.includes(node) ? priorities.suspectNode : priorities.other;
   }
 
   /** Updates what is known of a file after a call that has changed it, or may have. */
@@ -125,11 +143,16 @@ export class FileCallExplainer {
       file.isUnsynced = false;
     }
 
+    // The state moves to the new path. The old one stays known, as a file without data.
     if (call === 'rename') {
       this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false, size: 0 });
     }
     this.#files.set(`${node} ${to ?? path}`, file);
   }
+}
+
+function groupKeyOf({ node, call, path }: TracedFileCall): string {
+  return `${node} ${call} ${path}`;
 }
 
 /** Programs read until they get nothing, so an empty read matters only if it is the first. */
@@ -174,13 +197,14 @@ function describeCall(
     makeDirectory: `creates the directory ${path}`,
     removeDirectory: `removes the directory ${path}`,
   };
-  const action = `${node} ${actions[call] ?? `${call} ${path}`}`;
+  const predicate = actions[call] ?? `${call} ${path}`;
+  const action = `${node} ${predicate}`;
 
   if (error === 'interrupted') {
     return `${action} (interrupted by process exit)`;
   }
   if (loss !== null) {
-    return `${action}${error === undefined ? '' : ` (${error})`}: ${loss}`;
+    return error === undefined ? `${action}: ${loss}` : `${action} (${error}): ${loss}`;
   }
   if (error !== undefined) {
     return `${action}, which fails: ${error}`;

@@ -86,6 +86,7 @@ export class PostgresDecoder {
       }
       return true;
     }
+    // A client's piece begins with four bytes of length, and four of version or special code.
     if (bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) {
       return false;
     }
@@ -107,9 +108,11 @@ export class PostgresDecoder {
     }
     if (type === requestType.bind) {
       const [portal = '', name = ''] = readStrings(message, 2);
-      const values = readBindValues(message, headerBytes + Buffer.byteLength(`${portal}\0${name}\0`));
+      const namesEnd = headerBytes + Buffer.byteLength(`${portal}\0${name}\0`);
+      const values = readBindValues(message, namesEnd);
       const sql = this.#statements.get(name) ?? name;
       this.#call ??= sql;
+      // Show the values in place of `$1`, `$2` and so on.
       this.#summaries.push(sql.replace(/\$(\d+)/g, (_, index) => values[Number(index) - 1] ?? 'null'));
     }
 
@@ -130,6 +133,7 @@ export class PostgresDecoder {
     }
     if (type === replyType.error) {
       const fields = readFields(message);
+      // The severity, the SQLSTATE and the message.
       this.#summaries.push(`${fields.get('V')} ${fields.get('C')}: ${fields.get('M')}`);
     }
 
@@ -153,6 +157,8 @@ function isStartupCode(code: number): boolean {
   return code >> 16 === protocolVersion || code === startupCodes.tls || code === startupCodes.gss;
 }
 
+const binaryFormat = 1;
+
 /**
  * The parameter values in a `Bind` message, as SQL literals. `start` is the offset just past the
  * portal and statement names.
@@ -160,19 +166,31 @@ function isStartupCode(code: number): boolean {
 function readBindValues(bind: PostgresMessage, start: number): readonly string[] {
   // There may be no format codes (all values are text), one for all values, or one for each.
   const formatCount = bind.readInt16BE(start);
-  let offset = start + 2 + 2 * formatCount;
-  const isBinary = (index: number): boolean =>
-    formatCount > 0 && bind.readInt16BE(start + 2 + 2 * (formatCount === 1 ? 0 : index)) === 1;
+  const formatsStart = start + 2;
+  const isBinary = (index: number): boolean => {
+    const formatIndex = formatCount === 1 ? 0 : index;
+    return formatCount > 0 && bind.readInt16BE(formatsStart + 2 * formatIndex) === binaryFormat;
+  };
 
+  // Then come the number of values, and each value after its length, which is -1 for NULL.
+  let offset = formatsStart + 2 * formatCount;
   const count = bind.readInt16BE(offset);
   offset += 2;
-  return Array.from({ length: count }, (_, index) => {
+  const literals: string[] = [];
+  for (let index = 0; index < count; index++) {
     const length = bind.readInt32BE(offset);
-    const value = bind.subarray(offset + 4, offset + 4 + Math.max(0, length));
-    offset += 4 + value.length;
+    offset += 4;
     if (length < 0) {
-      return 'null';
+      literals.push('null');
+      continue;
     }
-    return isBinary(index) ? `0x${value.toString('hex')}` : `'${value.toString('utf8').replaceAll("'", "''")}'`;
-  });
+    const value = bind.subarray(offset, offset + length);
+    offset += value.length;
+    literals.push(isBinary(index) ? `0x${value.toString('hex')}` : quoteText(value.toString('utf8')));
+  }
+  return literals;
+}
+
+function quoteText(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
 }

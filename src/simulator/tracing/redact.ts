@@ -48,10 +48,14 @@ export function redactHeader(name: string, value: string): string {
   return isSecret(name, value) ? redacted : redact(value);
 }
 
+const httpPort = String.raw`(?<=https?://[^\s/]*)\d+[/?]`;
+const userAndPassword = String.raw`[^\s/:"[]*:(?!${httpPort})[^\s"]*`;
+const userOnly = String.raw`[^\s/"]+`;
+
 /**
  * The user and password in a URL. They may contain `/` and `@`, but `http://host:80/@ann` has none.
  */
-const urlCredentials = /(?<=:\/\/)([^\s/:"[]*:(?!(?<=https?:\/\/[^\s/]*)\d+[/?])[^\s"]*|[^\s/"]+)@/g;
+const urlCredentials = new RegExp(`(?<=://)(${userAndPassword}|${userOnly})@`, 'g');
 /** `name=value` in a query string, a form or a cookie. */
 const parameter = /(?<=^|[?&;#\s])(([\w.%[\]-]{1,64})=)([^&?\s"]+)/g;
 const authorization = /\b(Bearer|Basic) [\w.~+/=-]{8,}/g;
@@ -76,19 +80,19 @@ export function redact(text: string): string {
  */
 function redactJson(text: string): string {
   let result = '';
-  let end = 0;
+  let copiedUpTo = 0;
   for (const match of text.matchAll(jsonFieldStart)) {
     const [field, quote = '', name = ''] = match;
     const start = match.index + field.length;
     const value = leadingJsonValue(text.slice(start), quote);
-    const isInRedactedValue = match.index < end;
+    const isInRedactedValue = match.index < copiedUpTo;
     if (isInRedactedValue || name === 'key' || !isSecretSetting(name, value.trim())) {
       continue;
     }
-    result += `${text.slice(end, start)}${quote}${redacted}${quote}`;
-    end = start + value.length;
+    result += `${text.slice(copiedUpTo, start)}${quote}${redacted}${quote}`;
+    copiedUpTo = start + value.length;
   }
-  return result + text.slice(end);
+  return result + text.slice(copiedUpTo);
 }
 
 /**
@@ -99,8 +103,10 @@ function leadingJsonValue(text: string, quote: string): string {
   let depth = 0;
   let isInString = false;
   for (const { 0: token, index } of text.matchAll(/\\*"|[[\]{},]/g)) {
-    // With any other number of backslashes, a quotation mark is part of a string.
-    if (token.endsWith('"') && token.length % (2 * quote.length) === quote.length) {
+    // A delimiter is `quote` after any number of escaped backslashes, each of which is twice as
+    // long as `quote`. In plain JSON, `"` and `\\"` end a string, but `\"` is part of it.
+    const isDelimiter = token.endsWith('"') && token.length % (2 * quote.length) === quote.length;
+    if (isDelimiter) {
       isInString = !isInString;
     }
     if (isInString || token.endsWith('"')) {

@@ -24,9 +24,11 @@ export class RedisDecoder {
    */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): RedisDecoder | null {
     const prefix = bytes.toString('latin1', 0, maxSummaryChars);
-    // An array that starts with `server` is the reply to `HELLO`, not a command.
+    // A command is an array of bulk strings. One that starts with `server` is the reply to `HELLO`.
     const isClient = /^\*\d+\r\n\$\d+\r\n(?!server\r)[a-z]/i.test(prefix);
-    return isClient || /^[-+:$*%_#,][^\r\n]*\r\n/.test(prefix) ? new RedisDecoder(isClient, onMessage) : null;
+    // Any reply begins with a line whose first character gives its type.
+    const isServer = /^[-+:$*%_#,][^\r\n]*\r\n/.test(prefix);
+    return isClient || isServer ? new RedisDecoder(isClient, onMessage) : null;
   }
 
   private constructor(isClient: boolean, onMessage: (text: string, call?: string) => void) {
@@ -45,6 +47,7 @@ export class RedisDecoder {
 
       // A command is an array, and is shown without its brackets.
       const text = this.#isClient ? value.text.slice(1, -1) : describeReply(value.text);
+      // Passwords follow AUTH, which is a command and also an option of HELLO and MIGRATE.
       const redacted = text.replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
       this.#onMessage(redacted.slice(0, maxSummaryChars), this.#isClient ? redisCall(text) : undefined);
     }
@@ -58,7 +61,8 @@ function describeReply(text: string): string {
 /** The text by which a command is recognized: its name and the start of its first argument. */
 export function redisCall(command: string): string {
   const [name = '', argument = ''] = command.split(/\s+/, 2);
-  return `${name.toLowerCase()} ${/^[!-~]{0,40}/.exec(argument)}`;
+  const [asciiPrefix] = /^[!-~]{0,40}/.exec(argument)!;
+  return `${name.toLowerCase()} ${asciiPrefix}`;
 }
 
 /**
@@ -98,7 +102,9 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   }
   const parts: string[] = [];
   let offset = end;
-  for (let remaining = Number(line) * (kind === '%' ? 2 : 1); remaining > 0; remaining--) {
+  // A map counts its pairs.
+  const partCount = kind === '%' ? 2 * Number(line) : Number(line);
+  for (let remaining = partCount; remaining > 0; remaining--) {
     const part = parseValue(bytes, offset);
     if (part === null) {
       return null;

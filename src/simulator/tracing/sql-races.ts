@@ -40,7 +40,8 @@ const reactionNs = 1e6;
  */
 export function findSqlRace(requests: readonly Transmission[]): SqlRace | null {
   const statements = requests.flatMap((request, index) => toStatement(request, requests.slice(index + 1)));
-  for (const statement of statements.filter(({ request, table }) => request.isRelevant && table).reverse()) {
+  const suspects = statements.filter(({ request, table }) => request.isRelevant && table !== undefined);
+  for (const statement of suspects.reverse()) {
     const rivals = statements.filter((other) => other !== statement && touchSameRow(statement, other));
     const text = describeDeadlock(statement, rivals) ?? describeMissedWrite(statement, rivals, statements);
     if (text !== null) {
@@ -50,24 +51,33 @@ export function findSqlRace(requests: readonly Transmission[]): SqlRace | null {
   return null;
 }
 
+/** Returns an empty list if the request was never answered. */
 function toStatement(request: Transmission, later: readonly Transmission[]): readonly Statement[] {
   const { message, response } = request;
   if (response === null) {
     return [];
   }
   const { text } = message;
-  const [, table] = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text) ?? [];
+  const table = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text)?.[1];
+  const isChange = !isSelect(text) && mayHaveChangedData(request);
+  return [{ request, text, table, response, committedNs: isChange ? findCommitNs(request, later) : null }];
+}
 
+const transactionStart = /^(begin|start)\b/i;
+const transactionEnd = /^(commit|end|rollback(?! to))\b/i;
+
+/** When the database confirmed the commit of a statement, or null if it did not. */
+function findCommitNs(request: Transmission, later: readonly Transmission[]): number | null {
   // A statement is inside a transaction if its connection ends one before it begins one.
   const boundary = later.find(
-    (next) =>
-      next.message.from === message.from && /^(begin|start|commit|end|rollback(?! to))\b/i.test(next.message.text),
+    ({ message: { from, text } }) =>
+      from === request.message.from && (transactionStart.test(text) || transactionEnd.test(text)),
   );
-  const commit = boundary === undefined || /^(begin|start)/i.test(boundary.message.text) ? request : boundary;
+  const isInTransaction = boundary !== undefined && transactionEnd.test(boundary.message.text);
+  const { response } = isInTransaction ? boundary : request;
 
-  const isCommitted = /^OK (?!ROLLBACK)/.test(commit.response?.message.text ?? '');
-  const hasChanged = isCommitted && !isSelect(text) && mayHaveChangedData(request);
-  return [{ request, text, table, response, committedNs: hasChanged ? (commit.response?.sentNs ?? null) : null }];
+  // The COMMIT of a failed transaction is answered with ROLLBACK.
+  return response !== null && /^OK (?!ROLLBACK)/.test(response.message.text) ? response.sentNs : null;
 }
 
 function isSelect(text: string): boolean {
@@ -80,6 +90,7 @@ function touchSameRow(one: Statement, other: Statement): boolean {
   }
   const literal = firstWhereLiteral(one);
   const otherLiteral = firstWhereLiteral(other);
+  // Without a literal, a statement may touch any row.
   if (literal === undefined) {
     return true;
   }
@@ -91,11 +102,14 @@ function firstWhereLiteral({ text }: Statement): string | undefined {
   return /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1];
 }
 
+const deadlockError = 'ERROR 40P01';
+
 function describeDeadlock(victim: Statement, rivals: readonly Statement[]): string | null {
   const abortedNs = victim.response.sentNs;
-  if (!victim.response.message.text.startsWith('ERROR 40P01')) {
+  if (!victim.response.message.text.startsWith(deadlockError)) {
     return null;
   }
+  // The other party was still waiting when the victim was aborted.
   const rival = rivals.findLast(({ request, response }) => request.sentNs < abortedNs && response.sentNs >= abortedNs);
   return rival === undefined ? null : `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues`;
 }
@@ -144,5 +158,6 @@ function findWriteAfter(read: Statement, all: readonly Statement[]): Statement |
 }
 
 function quote({ request: { sender, message }, text }: Statement): string {
-  return `${sender}'s \`${text}\`${message.source === undefined ? '' : ` (${message.source})`}`;
+  const location = message.source === undefined ? '' : ` (${message.source})`;
+  return `${sender}'s \`${text}\`${location}`;
 }

@@ -59,6 +59,7 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
         record(call, result);
         return result;
       } catch (error) {
+        // If the process died during the call, it has been recorded as interrupted already.
         if (pendingCalls.has(call)) {
           record(call, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
         }
@@ -109,6 +110,8 @@ class CallDescriber {
     if (name === 'truncate') {
       return { ...subject, bytes: Number(args[1]), error };
     }
+
+    // The data is the last argument of `write(fd, position, bytes)`, and the result of `read`.
     const data = name === 'write' ? args[2] : result;
     if (data instanceof Uint8Array) {
       const end = file && advance(file, call, data.length);
@@ -151,6 +154,7 @@ function advance(file: OpenFile, { name, args: [, position, length] }: Call, byt
  * at the end, whether a program appends to a file or replaces it.
  */
 function previewText(data: Uint8Array): string {
+  // A character has at most four bytes. A control character (Cc) is taken as a sign of binary data.
   const text = new TextDecoder()
     .decode(data.subarray(-4 * maxPreviewChars))
     .replaceAll(/\s+/g, ' ')

@@ -29,9 +29,15 @@ interface Repetition {
   readonly repeat: Transmission;
 }
 
-/** Matches the requests that only read, in HTTP, SQL and Redis. */
-const readRequest =
-  /^(head|options|select|show|[hm]?get(all)?|h?exists|sm?ismember|smembers|[lxz](rev)?range\w*|lpos|lindex|zscore|[hlx]len|[sz]card|[hsz]?scan|p?ttl|watch)\b/i;
+/** Patterns for the first word of a request that only reads. */
+const readVerbs = {
+  http: ['get', 'head', 'options'],
+  sql: ['select', 'show'],
+  redisKeys: ['[hm]?get(all)?', 'h?exists', '[hsz]?scan', 'p?ttl', 'watch'],
+  redisElements: ['sm?ismember', 'smembers', '[lxz](rev)?range\\w*', 'lpos', 'lindex', 'zscore'],
+  redisSizes: ['[hlx]len', '[sz]card'],
+};
+const readRequest = new RegExp(`^(${Object.values(readVerbs).flat().join('|')})\\b`, 'i');
 
 /** Matches the responses that say that a request changed nothing. */
 const noEffect = /^(ERROR|[34]\d\d|OK (INSERT 0 0|UPDATE 0|DELETE 0|0$|nil$))/;
@@ -46,7 +52,8 @@ export function isWrite({ message }: Transmission): boolean {
  */
 export function findDuplicateCause(writes: readonly Transmission[]): TrafficCause | null {
   const repeats = findRepeats(writes.filter(mayHaveChangedData));
-  // A retry comes first, because it also repeats all that its receiver does for it.
+  // Prefer a retry of an unanswered request. Its receiver then repeats its own requests too, but
+  // those are only consequences.
   const retry = repeats.find(({ first, repeat }) => !isAnsweredBefore(first, repeat));
   // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
   const afterServerError = repeats.find(({ first }) => /^5\d\d/.test(first.response?.message.text ?? ''));
@@ -92,13 +99,15 @@ export function mayHaveChangedData({ arrivedNs, response }: Transmission): boole
   return arrivedNs !== null && !noEffect.test(response?.message.text ?? '');
 }
 
+const idOrTimestamp = /[\da-f][\da-fTZ:.-]{11,}/g;
+
 /**
  * Pairs each request with the first equal one to the same receiver. Long identifiers and timestamps
  * may differ between attempts.
  */
 function findRepeats(requests: readonly Transmission[]): Repetition[] {
   const shapeOf = ({ receiver, message }: Transmission): string =>
-    `${receiver} ${message.text.replaceAll(/[\da-f][\da-fTZ:.-]{11,}/g, '#')}`;
+    `${receiver} ${message.text.replaceAll(idOrTimestamp, '#')}`;
   return requests.flatMap((request) => {
     const first = requests.find((other) => shapeOf(other) === shapeOf(request));
     return first === undefined || first === request ? [] : [{ first, repeat: request }];
@@ -120,5 +129,6 @@ function describeAttempt(first: Transmission, repeat: Transmission): string {
   if (sender !== repeat.sender || isAnsweredBefore(first, repeat)) {
     return answer;
   }
-  return `${answer}, but that response ${response.arrivedNs === null ? 'never reaches' : 'comes too late for'} ${sender}`;
+  const fate = response.arrivedNs === null ? 'never reaches' : 'comes too late for';
+  return `${answer}, but that response ${fate} ${sender}`;
 }

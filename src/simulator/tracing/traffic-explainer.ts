@@ -83,7 +83,8 @@ class TrafficExplainer implements TraceExplainer {
     this.#nodes = nodes;
     this.#onStep = onStep;
     // A node that crashes, especially at startup, has often read a corrupt file.
-    this.#files = new FileCallExplainer(this.#isRelevant, anomaly.kind === 'node-crash' ? (anomaly.nodes ?? []) : []);
+    const crashedNodes = anomaly.kind === 'node-crash' ? anomaly.nodes : undefined;
+    this.#files = new FileCallExplainer(this.#isRelevant, crashedNodes ?? []);
   }
 
   addEvent(timeNs: number, event: TracedEvent): void {
@@ -101,18 +102,15 @@ class TrafficExplainer implements TraceExplainer {
    * The traffic of clients is not traced, so a node is named only if all responses that could be
    * the operation's come from it.
    */
-  findResponder({ invocation, completion }: Pair): string | undefined {
-    const answered = this.#clientRequests.filter(
-      ({ sentNs, response }) =>
-        sentNs >= (invocation.time ?? 0) &&
-        response !== null &&
-        response.sentNs <= (completion?.time ?? 0) &&
-        /^(2\d\d|OK)/.test(response.message.text),
-    );
+  findResponder(pair: Pair): string | undefined {
+    const { invocation } = pair;
+    const answered = this.#clientRequests.filter((request) => succeededDuring(pair, request));
 
+    // Prefer the requests that mention the value that was written.
     const hasValue = matchesAny(isRead(invocation) ? [] : wordsOf(invocation.value));
     const withValue = answered.filter(({ message }) => hasValue(message.text));
-    const nodes = new Set((withValue.length > 0 ? withValue : answered).map(({ receiver }) => receiver));
+    const candidates = withValue.length > 0 ? withValue : answered;
+    const nodes = new Set(candidates.map(({ receiver }) => receiver));
     const [node] = nodes;
 
     // The node that was asked may have responded in a protocol that is not decoded, such as TLS.
@@ -167,6 +165,7 @@ class TrafficExplainer implements TraceExplainer {
 
   #send(timeNs: number, message: TracedMessage): void {
     const { from, to, text } = message;
+    // A response belongs to the oldest unanswered request in the opposite direction.
     const request = isResponse(text) ? takeFrom(this.#unanswered, `${to} ${from}`, () => true) : undefined;
     const sent = this.#createTransmission(timeNs, message, request);
     if (request !== undefined) {
@@ -241,6 +240,7 @@ class TrafficExplainer implements TraceExplainer {
     const { text, source, headers } = message;
     const verb = isResponse(text) ? 'responds to' : 'sends';
     const usualPriority = isResponse(text) ? priorities.response : priorities.request;
+    const lossClause = arrivedNs === null ? ' (not delivered)' : '';
     const step: ExplanationStep = {
       timeNs: arrivedNs ?? sentNs,
       sentNs,
@@ -248,7 +248,7 @@ class TrafficExplainer implements TraceExplainer {
       nodes: [receiver],
       isCited: isRelevant,
       kind: arrivedNs === null ? 'lost' : 'message',
-      text: `${sender} ${verb} ${receiver} ${text}${arrivedNs === null ? ' (not delivered)' : ''}${causeClause ?? ''}`,
+      text: `${sender} ${verb} ${receiver} ${text}${lossClause}${causeClause ?? ''}`,
       priority: isRelevant ? priorities.relevant : usualPriority,
       source,
       headers,
@@ -265,8 +265,23 @@ function isResponse(text: string): boolean {
   return /^(?:\d{3}|OK|ERROR)\b/.test(text) && !unknownData.test(text);
 }
 
-function isDuring({ invocation, completion }: Pair, timeNs: number): boolean {
-  return timeNs >= (invocation.time ?? 0) && timeNs <= (completion?.time ?? 0);
+/** An operation that has not completed ends at 0, so that no later time counts as during it. */
+function intervalOf({ invocation, completion }: Pair): { readonly fromNs: number; readonly untilNs: number } {
+  return { fromNs: invocation.time ?? 0, untilNs: completion?.time ?? 0 };
+}
+
+function isDuring(pair: Pair, timeNs: number): boolean {
+  const { fromNs, untilNs } = intervalOf(pair);
+  return timeNs >= fromNs && timeNs <= untilNs;
+}
+
+/** Whether a request was both sent and answered with success during an operation. */
+function succeededDuring(pair: Pair, { sentNs, response }: Transmission): boolean {
+  if (response === null || !/^(2\d\d|OK)/.test(response.message.text)) {
+    return false;
+  }
+  const { fromNs, untilNs } = intervalOf(pair);
+  return sentNs >= fromNs && response.sentNs <= untilNs;
 }
 
 /**
@@ -279,7 +294,8 @@ function takeFrom(
   matches: (transmission: Transmission) => boolean,
 ): Transmission | undefined {
   const queue = queues.get(connection) ?? [];
-  const [taken] = queue.splice(Math.max(0, queue.findIndex(matches)), 1);
+  const index = queue.findIndex(matches);
+  const taken = index < 0 ? queue.shift() : queue.splice(index, 1)[0];
   if (queue.length === 0) {
     queues.delete(connection);
   }
@@ -292,6 +308,7 @@ function takeFrom(
  */
 function subjectOf({ f, key, value }: Operation): readonly string[] {
   if (f === 'txn' && Array.isArray(value)) {
+    // Each part of a transaction is `[function, key, value]`.
     return value.flatMap((part) => (Array.isArray(part) ? wordsOf(part[1]) : []));
   }
   return wordsOf(key ?? value);
@@ -313,6 +330,7 @@ function matchesAny(words: readonly string[]): (text: string) => boolean {
   if (words.length === 0) {
     return () => false;
   }
+  // Shorten each word, to keep the pattern small, and escape its punctuation.
   const alternatives = [...new Set(words)].map((word) => word.slice(0, 200).replaceAll(/\W/g, '\\$&'));
   const pattern = new RegExp(`(?<!\\w)(?:${alternatives.join('|')})(?!\\w)`);
   return (text) => pattern.test(text.includes('%') ? decodeUrl(text) : text);

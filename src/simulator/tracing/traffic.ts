@@ -61,12 +61,11 @@ export class TrafficDecoder {
   /** The current message's description, and the number of body bytes still expected. */
   #summary = '';
   #remainingBodyBytes = 0;
-  #request: readonly [call?: string, headers?: Headers] = [];
-  /**
-   * The reader for a non-HTTP protocol. Undefined until the first bytes arrive; null for HTTP and
-   * unknown protocols.
-   */
-  #protocolDecoder: { push(bytes: Uint8Array): void } | null | undefined;
+  /** Null if the current message is a response. */
+  #request: { readonly call: string; readonly headers: Headers } | null = null;
+  #hasSeenData = false;
+  /** The reader that the first bytes have selected. Null for HTTP and unknown protocols. */
+  #protocolDecoder: { push(bytes: Uint8Array): void } | null = null;
 
   constructor(onMessage: OnMessage) {
     this.#onMessage = onMessage;
@@ -74,7 +73,8 @@ export class TrafficDecoder {
 
   push(bytes: Uint8Array): void {
     let rest = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    if (this.#protocolDecoder === undefined) {
+    if (!this.#hasSeenData) {
+      this.#hasSeenData = true;
       this.#protocolDecoder =
         PostgresDecoder.detect(rest, this.#onMessage) ?? RedisDecoder.detect(rest, this.#onMessage);
     }
@@ -91,8 +91,10 @@ export class TrafficDecoder {
   #readHeaders(bytes: Buffer): Buffer {
     const bufferedLength = this.#head.length;
     const text = this.#head + bytes.toString('latin1', 0, maxHeaderBytes);
-    const [, method, path, status] = /^(?:([A-Z]+) (\S+) HTTP\/1|HTTP\/1\.\d (\d{3}))/.exec(text) ?? [];
-    const isHttp = (method ?? status) !== undefined;
+    // A request begins like `GET /a HTTP/1.1`, and a response like `HTTP/1.1 200`.
+    const call = /^([A-Z]+ \S+) HTTP\/1/.exec(text)?.[1];
+    const status = /^HTTP\/1\.\d (\d{3})/.exec(text)?.[1];
+    const isHttp = call !== undefined || status !== undefined;
     const blankLineIndex = text.indexOf('\r\n\r\n');
     const isComplete = blankLineIndex >= 0;
 
@@ -114,8 +116,8 @@ export class TrafficDecoder {
     // `Transfer-Encoding`. The trace treats the data received so far as the whole body.
     const isLengthUnknown = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
 
-    this.#summary = method === undefined ? `${status} ` : `${method} ${path} `;
-    this.#request = method === undefined ? [] : [`${method} ${path}`, parseHeaders(head)];
+    this.#summary = `${call ?? status} `;
+    this.#request = call === undefined ? null : { call, headers: parseHeaders(head) };
     this.#remainingBodyBytes = isLengthUnknown ? rest.length : Number(length ?? 0);
     if (this.#remainingBodyBytes === 0) {
       this.#emit();
@@ -138,7 +140,7 @@ export class TrafficDecoder {
 
   #emit(): void {
     const text = redact(this.#summary.slice(0, maxRedactedChars));
-    this.#onMessage(text.slice(0, maxSummaryChars).trimEnd(), ...this.#request);
+    this.#onMessage(text.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
   }
 }
 
@@ -161,9 +163,13 @@ export function createTraceDecoder(
   { local, remote }: Socket,
   sourceOf?: (call?: string) => string | undefined,
 ): TrafficDecoder {
-  const [from, to] = (what === 'sent' ? [local, remote] : [remote, local]).map(({ host, port }) => `${host}:${port}`);
+  const isSent = what === 'sent';
+  const localEnd = `${local.host}:${local.port}`;
+  const remoteEnd = `${remote.host}:${remote.port}`;
+  const from = isSent ? localEnd : remoteEnd;
+  const to = isSent ? remoteEnd : localEnd;
   return new TrafficDecoder((text, call, headers) => {
-    const details = what === 'sent' && { source: sourceOf?.(call), headers };
+    const details = isSent ? { source: sourceOf?.(call), headers } : {};
     trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text, ...details })}\n`);
   });
 }

@@ -75,7 +75,9 @@ export function virtualClock(): VirtualClock {
     callback: () => void,
   ): Timer => {
     assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and >= 0, got ${delayMs}`);
-    return queue.push(time.timerDueNs(process?.nowNs ?? loop.nowNs, delayMs), process, callback);
+    // A process that has made a blocking call is ahead of the loop.
+    const startNs = process?.nowNs ?? loop.nowNs;
+    return queue.push(time.timerDueNs(startNs, delayMs), process, callback);
   };
   const schedule = (delayNs: number, action: () => void): void => {
     invariant(Number.isSafeInteger(delayNs) && delayNs >= 0, () => `delayNs must be an integer >= 0, got ${delayNs}`);
@@ -182,7 +184,10 @@ class VirtualEventLoop {
   #runEvents(untilNs: number, shouldStop: () => boolean): Promise<void> {
     assert(this.#resumeLoop === null, 'the virtual clock is already running');
     return new Promise((resolve, reject) => {
+      // Turns are scheduled in batches. This is what is left of the current batch.
       let scheduledTurns = 0;
+      // A batch can outlive its run, and by then a later run may have set its own `#resumeLoop`.
+      const isRunning = (): boolean => this.#resumeLoop === scheduleTurns;
       const end = (settle: () => void): void => {
         this.#resumeLoop = null;
         this.#endTurn();
@@ -192,7 +197,7 @@ class VirtualEventLoop {
       const turn = (): void => {
         scheduledTurns -= 1;
         // The rest of a batch does nothing once this run has ended, or while time is on hold.
-        if (this.#resumeLoop !== scheduleTurns || this.#holdCount > 0) {
+        if (!isRunning() || this.#holdCount > 0) {
           return;
         }
         try {
@@ -206,7 +211,7 @@ class VirtualEventLoop {
         } catch (error) {
           end(() => reject(error));
         }
-        if (this.#resumeLoop === scheduleTurns) {
+        if (isRunning()) {
           scheduleTurns();
         }
       };
@@ -240,7 +245,8 @@ class VirtualEventLoop {
         return false;
       }
       if (this.#pendingTurns.length > 0) {
-        this.#turnCleanup = this.#pendingTurns.shift()?.() ?? null;
+        const entry = this.#pendingTurns.shift()!;
+        this.#turnCleanup = entry() ?? null;
         return false;
       }
 

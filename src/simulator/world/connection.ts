@@ -267,10 +267,13 @@ export class Pipe {
   #state: 'connecting' | 'flowing' | 'stalled' | 'dropped' = 'connecting';
   /** The link's degradation when the connection was opened. */
   readonly #firstDegradation: Degradation | null;
+  /** The responses sent under `#firstDegradation`. The first few count as the handshake. */
   #responseCount = 0;
+  /** When the latest segment arrives, which may be in the future. */
   #lastArrivalNs = 0;
   #arrivalCount = 0;
   #stalledSinceNs = 0;
+  /** The current interval between retransmissions. */
   #retransmitNs = 0;
 
   constructor(wire: NetworkLayer, link: VirtualLink, reverseLink: VirtualLink) {
@@ -366,15 +369,11 @@ export class Pipe {
 
   /** Sends a segment. Returns false if it was lost and must be retransmitted. */
   #trySend(segment: Segment): boolean {
-    const { degradation, cutCount } = this.#link;
+    const { degradation } = this.#link;
     if (degradation !== null && typeof segment !== 'string') {
-      // A fault may reset the connection at a response.
-      if (cutCount === 0 && this.sender?.isServer === true) {
-        const earlierCount = degradation === this.#firstDegradation ? this.#responseCount++ : 0;
-        const offset = degradation.sampleResetOffset(segment, earlierCount);
-        if (offset !== null) {
-          return this.#cutResponse(segment, offset);
-        }
+      const resetOffset = this.#sampleResetOffset(segment, degradation);
+      if (resetOffset !== null) {
+        return this.#cutResponse(segment, resetOffset);
       }
       if (!this.wire.retransmitsOnLoss) {
         return this.#sendDegraded(segment, degradation);
@@ -387,6 +386,21 @@ export class Pipe {
     }
     this.wire.schedule(transitNs, () => this.#onArrival(segment));
     return true;
+  }
+
+  /** How many bytes arrive before a fault resets the connection, or null if no fault does. */
+  #sampleResetOffset(data: Uint8Array, degradation: Degradation): number | null {
+    const isResponse = this.sender?.isServer === true;
+    if (!isResponse || this.#link.cutCount > 0) {
+      return null;
+    }
+    if (degradation !== this.#firstDegradation) {
+      // The connection is older than the fault, so its responses are not counted.
+      return degradation.sampleResetOffset(data, 0);
+    }
+    const earlierCount = this.#responseCount;
+    this.#responseCount += 1;
+    return degradation.sampleResetOffset(data, earlierCount);
   }
 
   /**
@@ -424,6 +438,7 @@ export class Pipe {
   #sendDegraded(message: Uint8Array, degradation: Degradation): boolean {
     const delays = this.#link.cutCount > 0 ? noDelays : degradation.sampleDelays(this.wire.nowNs());
     if (delays === null) {
+      // The fault has dropped the message. It counts as sent, so that it is not retransmitted.
       return true;
     }
     const transitNs = this.#transmitInOrder(message);
@@ -459,7 +474,9 @@ export class Pipe {
   #deliverLate(message: Uint8Array, reorderDelayNs: number): void {
     const arrivalCount = this.#arrivalCount;
     this.wire.schedule(reorderDelayNs, () => {
-      if (this.#deliverOutOfOrder(message) && this.#arrivalCount > arrivalCount) {
+      const isDelivered = this.#deliverOutOfOrder(message);
+      const wasOvertaken = this.#arrivalCount > arrivalCount;
+      if (isDelivered && wasOvertaken) {
         this.#link.traffic.reordered += 1;
       }
     });
@@ -528,7 +545,9 @@ export class Pipe {
       this.#failSender('ETIMEDOUT', 'timed out waiting for an acknowledgement');
       return;
     }
-    const delayNs = this.wire.transmit(this.#link, kindOf(this.#sendQueue[0]), sizeOf(this.#sendQueue[0]));
+    // The queue may be empty, if only an acknowledgement was lost. The probe then has no data.
+    const first = this.#sendQueue[0];
+    const delayNs = this.wire.transmit(this.#link, kindOf(first), sizeOf(first));
     if (delayNs === lostTransmission) {
       this.#backOff();
     } else {
@@ -536,6 +555,7 @@ export class Pipe {
     }
   }
 
+  /** The probe has arrived. Sending resumes if its acknowledgement gets through too. */
   #onRetransmission(): void {
     if (this.receiver === null || this.receiver.state === 'closed') {
       if (!this.#replyWithReset()) {

@@ -50,6 +50,7 @@ export function diskPort({ root, process, locks, perform, checkSpace }: DiskPort
       const changeCount = directory?.changeCount ?? 0;
       call('sync-directory', path, done, () => {
         const inode = findDirectory(root, splitPath(path));
+        // The path may name another directory by now.
         if (inode === directory) {
           inode.markSynced(changeCount);
         }
@@ -74,15 +75,17 @@ export function diskPort({ root, process, locks, perform, checkSpace }: DiskPort
   };
 }
 
+interface FileCall {
+  readonly kind: DiskOperationKind;
+  /** The number of bytes to write. */
+  readonly byteCount?: number;
+  /** Runs instead of the effect if the disk fails the call. */
+  readonly onError?: () => void;
+}
+
 function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, checkSpace: () => void): DiskFile {
   let closed = false;
-  const call = <T>(
-    kind: DiskOperationKind,
-    byteCount: number,
-    done: Callback<T>,
-    effect: () => T,
-    onError = () => {},
-  ): void => {
+  const call = <T>({ kind, byteCount = 0, onError = () => {} }: FileCall, done: Callback<T>, effect: () => T): void => {
     // A call that began before `close` still succeeds.
     const wasClosed = closed;
     const unlessClosed = (): T => {
@@ -97,12 +100,12 @@ function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, c
   const diskFile: DiskFile = {
     read: (position, length, done) => {
       assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
-      call('read', 0, done, () => file.content(position, position + length));
+      call({ kind: 'read' }, done, () => file.content(position, position + length));
     },
     write: (position, bytes, done) => {
       assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
       const written = bytes.slice();
-      call('write', written.length, done, () => {
+      call({ kind: 'write', byteCount: written.length }, done, () => {
         if (written.length === 0) {
           return;
         }
@@ -115,21 +118,16 @@ function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, c
     writeDurably: (position, bytes, done) => writeThenSync(diskFile, position, bytes, done),
     truncate: (length, done) => {
       assert(Number.isSafeInteger(length) && length >= 0, () => `invalid file length: ${length}`);
-      call('truncate', 0, done, () => file.applyChange({ kind: 'truncate', length }));
+      call({ kind: 'truncate' }, done, () => file.applyChange({ kind: 'truncate', length }));
     },
     fdatasync: (done) => {
       // The sync covers only bytes written before it was called.
       const changeCount = file.changeCount;
-      call(
-        'fdatasync',
-        0,
-        done,
-        () => file.markSynced(changeCount),
-        () => file.markSyncFailed(changeCount),
-      );
+      const onError = (): void => file.markSyncFailed(changeCount);
+      call({ kind: 'fdatasync', onError }, done, () => file.markSynced(changeCount));
     },
     close: (done) => {
-      call('close', 0, done, () => {});
+      call({ kind: 'close' }, done, () => {});
       closed = true;
     },
   };

@@ -20,7 +20,7 @@ export type DiskExecutor = <T>(operation: FileOperation<T>, done: Callback<T>) =
 interface PendingCall {
   readonly isSlowed: boolean;
   /** Applies the call's effect, without notifying the process. */
-  readonly finish: () => unknown;
+  readonly applyEffect: () => unknown;
   /** Applies the effect and notifies the process, unless the call is no longer pending. */
   readonly complete: () => void;
 }
@@ -66,17 +66,17 @@ export class DiskScheduler {
         return;
       }
 
-      const { durationNs, isSlowed, finish } = this.#startOperation(operation);
+      const { durationNs, isSlowed, applyEffect } = this.#startOperation(operation);
       const startNs = this.#clock.nowNs();
       const complete = (): void => {
         if (!this.#pendingCalls.delete(call)) {
           return;
         }
         this.#recordLatency(operation.kind, isSlowed, this.#clock.nowNs() - startNs);
-        const outcome = finish();
+        const outcome = applyEffect();
         process.deliver(() => done(outcome));
       };
-      const call: PendingCall = { isSlowed, finish, complete };
+      const call: PendingCall = { isSlowed, applyEffect, complete };
       this.#pendingCalls.add(call);
       this.#clock.schedule(durationNs, complete);
     };
@@ -91,10 +91,10 @@ export class DiskScheduler {
       throw new ProcessExitError('the process has exited');
     }
 
-    const { durationNs, isSlowed, finish } = this.#startOperation(operation);
+    const { durationNs, isSlowed, applyEffect } = this.#startOperation(operation);
     this.#recordLatency(operation.kind, isSlowed, durationNs);
     process.block(durationNs);
-    const outcome = finish();
+    const outcome = applyEffect();
     if (!outcome.ok) {
       throw outcome.error;
     }
@@ -103,9 +103,9 @@ export class DiskScheduler {
 
   /** Ends the calls of a dying process. Each takes effect with probability 1/2. */
   abortPendingCalls(): void {
-    for (const { finish } of this.#pendingCalls) {
+    for (const { applyEffect } of this.#pendingCalls) {
       if (this.#random.integer(0, 1) === 1) {
-        finish();
+        applyEffect();
       }
     }
     this.#pendingCalls.clear();
@@ -146,13 +146,13 @@ export class DiskScheduler {
     return [...this.#pendingCalls].filter(({ isSlowed }) => isSlowed);
   }
 
-  /** Decides an operation's duration and error. The returned `finish` applies its effect. */
+  /** Decides an operation's duration and error, but leaves its effect for later. */
   #startOperation<T>(operation: FileOperation<T>) {
     const decision = this.#decide(operation);
     const { extraNs, error } = this.faults.sampleEffect(operation.kind);
     this.counters.operations += 1;
 
-    const finish = (): Outcome<T> => {
+    const applyEffect = (): Outcome<T> => {
       const outcome = runOperation(operation, decision.error ?? error);
       if (outcome.ok) {
         return outcome;
@@ -166,7 +166,7 @@ export class DiskScheduler {
       }
       return outcome;
     };
-    return { durationNs: decision.delayNs + extraNs, isSlowed: extraNs > 0, finish };
+    return { durationNs: decision.delayNs + extraNs, isSlowed: extraNs > 0, applyEffect };
   }
 
   #recordLatency(kind: DiskOperationKind, isSlowed: boolean, ns: number): void {

@@ -40,7 +40,7 @@ export class FileStore {
   }
 
   statusOf(inode: Inode): FileStatus {
-    const status = this.#statusOf(inode);
+    const status = this.#storedStatus(inode);
     if (inode instanceof StoredFile) {
       status.bytes = inode.size;
     }
@@ -48,10 +48,10 @@ export class FileStore {
   }
 
   set(inode: Inode, changes: Partial<FileStatus>): void {
-    Object.assign(this.#statusOf(inode), changes);
+    Object.assign(this.#storedStatus(inode), changes);
   }
 
-  #statusOf(inode: Inode): MutableStatus {
+  #storedStatus(inode: Inode): MutableStatus {
     return getOrCreate(this.#statuses, inode, () => {
       this.#lastInode += 1;
       const isDirectory = inode instanceof StoredDirectory;
@@ -73,6 +73,7 @@ export class FileStore {
     });
   }
 
+  /** Adds initial contents at a path, with any missing parents. Existing entries are kept. */
   provide(path: string, image: DiskImage): void {
     if (this.#preloadedPaths.has(path)) {
       return;
@@ -148,8 +149,7 @@ class ProcessFiles implements Operations {
 
   open(path: string, flags: OpenFlags): FileOperation<number> {
     return fileOperation('open', path, () => {
-      const names = splitPath(path);
-      const existing = names.length === 0 ? this.#root : parentOf(this.#root, names).directory.get(names.at(-1) ?? '');
+      const existing = this.#findEntry(path);
       if (existing === undefined && !flags.create) {
         throw new ChaosError('ENOENT', 'no such file');
       }
@@ -330,10 +330,21 @@ class ProcessFiles implements Operations {
     return descriptor;
   }
 
+  /** Returns undefined if the last part of the path is missing. Throws if an earlier one is. */
+  #findEntry(path: string): Inode | undefined {
+    const names = splitPath(path);
+    if (names.length === 0) {
+      return this.#root;
+    }
+    const { directory, name } = parentOf(this.#root, names);
+    return directory.get(name);
+  }
+
   #locate(file: string | number): Inode {
     return typeof file === 'number' ? this.#getDescriptor(file).inode : findInode(this.#root, splitPath(file));
   }
 
+  /** The path that labels an operation. It is empty for a descriptor that is not open. */
   #pathOf(file: string | number): string {
     return typeof file === 'number' ? (this.#descriptors.get(file)?.path ?? '') : file;
   }

@@ -27,6 +27,7 @@ export class StoredFile {
   #cached = new GrowableBytes();
   #durable = new GrowableBytes();
   #unsynced: FileChange[] = [];
+  /** How many changes have left `#unsynced` so far. */
   #flushedCount = 0;
   /** The file's initial contents, loaded lazily. Null once loaded, and for new files. */
   #image: FileImage | null;
@@ -126,22 +127,13 @@ export class StoredFile {
       return;
     }
 
-    const keepPercent = random.pick(survivalPercents);
     const changes = this.#takeUnsynced(this.changeCount).map(splitIntoSectors);
-    const keepsPrefix = this.preservesOrder && keepPercent === 50;
-    let prefixLength = keepsPrefix ? random.integer(0, changes.flat().length) : 0;
-    const survives = (): boolean => {
-      if (!keepsPrefix) {
-        return random.integer(1, 100) <= keepPercent;
-      }
-      prefixLength -= 1;
-      return prefixLength >= 0;
-    };
+    const nextSurvives = this.#drawSurvivalRule(random, changes.flat().length);
 
     for (const parts of changes) {
       let survivorCount = 0;
       for (const part of parts) {
-        if (!survives()) {
+        if (!nextSurvives()) {
           continue;
         }
         this.#durable.apply(part);
@@ -157,6 +149,22 @@ export class StoredFile {
     this.#cached = new GrowableBytes(this.#durable.content());
   }
 
+  /** Returns a function that tells, for one unsynced sector after another, whether it survives. */
+  #drawSurvivalRule(random: Random, sectorCount: number): () => boolean {
+    const keepPercent = random.pick(survivalPercents);
+    const keepsPrefix = this.preservesOrder && keepPercent === 50;
+    if (!keepsPrefix) {
+      return () => random.integer(1, 100) <= keepPercent;
+    }
+
+    let sectorsLeft = random.integer(0, sectorCount);
+    return () => {
+      sectorsLeft -= 1;
+      return sectorsLeft >= 0;
+    };
+  }
+
+  /** Removes and returns those of the file's first `count` changes that are still unsynced. */
   #takeUnsynced(count: number): FileChange[] {
     const changes = this.#unsynced.splice(0, Math.max(0, count - this.#flushedCount));
     this.#flushedCount += changes.length;
@@ -184,7 +192,8 @@ function splitIntoSectors(change: FileChange): readonly FileChange[] {
   const { position, bytes } = change;
   const sectors: FileChange[] = [];
   for (let start = 0; start < bytes.length; ) {
-    const end = Math.min(bytes.length, start + sectorBytes - ((position + start) % sectorBytes));
+    const bytesLeftInSector = sectorBytes - ((position + start) % sectorBytes);
+    const end = Math.min(bytes.length, start + bytesLeftInSector);
     sectors.push({ kind: 'write', position: position + start, bytes: bytes.subarray(start, end) });
     start = end;
   }
@@ -275,6 +284,7 @@ export class StoredDirectory {
   #entries: Entries = new Map();
   #durable: Entries = new Map();
   #unsynced: DirectoryChange[] = [];
+  /** How many changes have left `#unsynced` so far. */
   #flushedCount = 0;
   /** The directory's initial entries, loaded lazily. Null once loaded, and for new directories. */
   #image: DirectoryImage | null;

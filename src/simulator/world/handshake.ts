@@ -1,6 +1,14 @@
 import { ChaosError } from '../../base/errors.ts';
 import { type Address, formatAddress } from '../../base/ports/network.ts';
-import { type DetachMode, type HostListener, lostTransmission, Pipe, type PipeEnd } from './connection.ts';
+import {
+  type DetachMode,
+  type HostListener,
+  lostTransmission,
+  type NetworkLayer,
+  Pipe,
+  type PipeEnd,
+  type TransmissionKind,
+} from './connection.ts';
 import type { VirtualLink } from './link.ts';
 
 const initialConnectRetryNs = 1e9;
@@ -9,6 +17,8 @@ interface ConnectionEnd extends PipeEnd {
   opened(server: this): void;
   detach(mode: DetachMode): void;
 }
+
+type Listeners<End> = ReadonlyMap<number, HostListener<End>>;
 
 /** The destination of a connection, and the links in both directions. */
 export interface Route {
@@ -29,82 +39,102 @@ export interface Route {
 export function openConnection<End extends ConnectionEnd>(
   client: End,
   route: Route,
-  listeners: ReadonlyMap<number, HostListener<End>> | undefined,
+  listeners: Listeners<End> | undefined,
   timeoutNs: number,
 ): void {
-  const { wire } = client.outbound;
-  const deadlineNs = wire.nowNs() + timeoutNs;
-  route.forward.ports.add(route.address.port);
-  let retryDelayNs = initialConnectRetryNs;
+  new Handshake(client, route, listeners, timeoutNs).start();
+}
 
-  const fail = (code: string, reason: string): void => {
-    const error = new ChaosError(code, `connect to ${formatAddress(route.address)}: ${reason}`);
-    client.process.deliver(() => client.destroy(error));
-  };
+/** One attempt to connect. Its methods are in the order of its steps. */
+class Handshake<End extends ConnectionEnd> {
+  readonly #client: End;
+  readonly #route: Route;
+  readonly #listeners: Listeners<End> | undefined;
+  readonly #wire: NetworkLayer;
+  readonly #deadlineNs: number;
+  #retryDelayNs = initialConnectRetryNs;
 
-  const sendSyn = (): void => {
-    if (client.state !== 'connecting') {
-      return;
+  constructor(client: End, route: Route, listeners: Listeners<End> | undefined, timeoutNs: number) {
+    this.#client = client;
+    this.#route = route;
+    this.#listeners = listeners;
+    this.#wire = client.outbound.wire;
+    this.#deadlineNs = this.#wire.nowNs() + timeoutNs;
+  }
+
+  start(): void {
+    this.#route.forward.ports.add(this.#route.address.port);
+    // A dead process cannot open connections, so close its end immediately.
+    if (!this.#client.process.alive) {
+      this.#client.detach('silent');
     }
-    if (wire.nowNs() >= deadlineNs) {
-      fail('ETIMEDOUT', 'connection timed out');
-      return;
-    }
-    if (!route.isValid()) {
-      fail('EHOSTUNREACH', 'the host changed its address');
-      return;
-    }
-    const delayNs = wire.transmit(route.forward, 'connect', 0);
-    if (delayNs === lostTransmission) {
-      retrySyn();
+    if (this.#listeners === undefined) {
+      this.#wire.schedule(0, () => this.#fail('ENOTFOUND', 'no such host'));
     } else {
-      wire.schedule(delayNs, onSyn);
+      this.#sendSyn();
     }
-  };
+  }
 
-  const retrySyn = (): void => {
-    wire.schedule(Math.max(0, Math.min(retryDelayNs, deadlineNs - wire.nowNs())), sendSyn);
-    retryDelayNs *= 2;
-  };
-
-  const onSyn = (): void => {
-    const listener = listeners?.get(route.address.port);
-    const isReachable = wire.isPowered(route.forward.to) && route.isValid();
-    const delayNs = isReachable
-      ? wire.transmit(route.reverse, listener === undefined ? 'reset' : 'accept', 0)
-      : lostTransmission;
-    if (delayNs === lostTransmission) {
-      retrySyn();
+  #sendSyn(): void {
+    if (this.#client.state !== 'connecting') {
+      return;
+    }
+    if (this.#wire.nowNs() >= this.#deadlineNs) {
+      this.#fail('ETIMEDOUT', 'connection timed out');
+    } else if (!this.#route.isValid()) {
+      this.#fail('EHOSTUNREACH', 'the host changed its address');
     } else {
-      wire.schedule(delayNs, () => onSynReply(listener));
+      this.#transmitOrRetry(this.#route.forward, 'connect', () => this.#onSyn());
     }
-  };
+  }
 
-  const onSynReply = (listener: HostListener<End> | undefined): void => {
-    if (client.state !== 'connecting') {
+  #onSyn(): void {
+    const { address, forward, reverse, isValid } = this.#route;
+    if (!this.#wire.isPowered(forward.to) || !isValid()) {
+      this.#retry();
+      return;
+    }
+    const listener = this.#listeners?.get(address.port);
+    this.#transmitOrRetry(reverse, listener === undefined ? 'reset' : 'accept', () => this.#onReply(listener));
+  }
+
+  #onReply(listener: HostListener<End> | undefined): void {
+    if (this.#client.state !== 'connecting') {
       return;
     }
     if (listener === undefined) {
-      fail('ECONNREFUSED', 'connection refused');
+      this.#fail('ECONNREFUSED', 'connection refused');
       return;
     }
-    const server = listener.createServerEnd(new Pipe(wire, route.reverse, route.forward), client);
+
+    const { address, forward, reverse } = this.#route;
+    const server = listener.createServerEnd(new Pipe(this.#wire, reverse, forward), this.#client);
     // The listener may have gone away while its handshake reply was in flight, for example
     // because the process died. If so, close the server end, so that the client's next segment is
     // answered with a reset.
-    if (listeners?.get(route.address.port) !== listener) {
+    if (this.#listeners?.get(address.port) !== listener) {
       server.detach('silent');
     }
-    client.opened(server);
-  };
-
-  // A dead process cannot open connections, so close its end immediately.
-  if (!client.process.alive) {
-    client.detach('silent');
+    this.#client.opened(server);
   }
-  if (listeners === undefined) {
-    wire.schedule(0, () => fail('ENOTFOUND', 'no such host'));
-  } else {
-    sendSyn();
+
+  #transmitOrRetry(link: VirtualLink, kind: TransmissionKind, onArrival: () => void): void {
+    const delayNs = this.#wire.transmit(link, kind, 0);
+    if (delayNs === lostTransmission) {
+      this.#retry();
+    } else {
+      this.#wire.schedule(delayNs, onArrival);
+    }
+  }
+
+  #retry(): void {
+    const remainingNs = Math.max(0, this.#deadlineNs - this.#wire.nowNs());
+    this.#wire.schedule(Math.min(this.#retryDelayNs, remainingNs), () => this.#sendSyn());
+    this.#retryDelayNs *= 2;
+  }
+
+  #fail(code: string, reason: string): void {
+    const error = new ChaosError(code, `connect to ${formatAddress(this.#route.address)}: ${reason}`);
+    this.#client.process.deliver(() => this.#client.destroy(error));
   }
 }

@@ -197,10 +197,19 @@ class Topology {
   }
 
   setAddress(name: string, address: string): void {
-    assert(!this.#hosts.has(this.#hostAt(address) ?? ''), () => `address ${address} is already assigned`);
-    const [oldAddress = name] = [...this.#addressOverrides].find(([, host]) => host === name) ?? [];
-    this.#addressOverrides.set(oldAddress, null);
+    const owner = this.#hostAt(address);
+    assert(owner === null || !this.#hosts.has(owner), () => `address ${address} is already assigned`);
+    this.#addressOverrides.set(this.#addressOf(name), null);
     this.#addressOverrides.set(address, name);
+  }
+
+  #addressOf(name: string): string {
+    for (const [address, host] of this.#addressOverrides) {
+      if (host === name) {
+        return address;
+      }
+    }
+    return name;
   }
 
   /** Removes a host's listeners and connections. */
@@ -261,11 +270,8 @@ class Topology {
       connect: (address, events) => {
         // A host can reach itself by name even after its address has changed, unless another host
         // has taken that address.
-        const route = this.#routeFrom(
-          name,
-          address,
-          this.#hostAt(address.host) ?? (address.host === name ? name : null),
-        );
+        const target = this.#hostAt(address.host) ?? (address.host === name ? name : null);
+        const route = this.#routeFrom(name, address, target);
         const pipe = new Pipe(this.#socketWire, route.forward, route.reverse);
         const client = sockets.client(pipe, process, { host: route.forward.to, port: address.port });
         client.observe(events);

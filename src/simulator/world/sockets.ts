@@ -189,7 +189,7 @@ export class SocketEnd implements Socket, PipeEnd {
   /** The error that broke the connection, or null if there is none. */
   #error: ChaosError | null = null;
   /** Whether the program has closed the socket or has been notified that the connection broke. */
-  #isClosed = false;
+  #isClosedForProgram = false;
   /** Whether a notification to the program, such as for received bytes, is already scheduled. */
   #isNotifyScheduled = false;
   /**
@@ -219,7 +219,7 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   write(bytes: Uint8Array): void {
-    if (this.#isClosed) {
+    if (this.#isClosedForProgram) {
       return;
     }
     assert(!this.#hasEnded, 'write after end');
@@ -234,7 +234,7 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   end(): void {
-    if (this.#isClosed) {
+    if (this.#isClosedForProgram) {
       return;
     }
     this.#hasEnded = true;
@@ -269,20 +269,26 @@ export class SocketEnd implements Socket, PipeEnd {
    * Probes the peer if the connection has been silent for long enough, and plans the next check.
    */
   #checkKeepAlive(setting: KeepAlive, lostProbes: number): void {
-    if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') {
+    if (this.#keepAlive !== setting || this.#isClosedForProgram || this.state === 'closed') {
       return;
     }
 
     const { wire } = this.outbound;
-    const remainingNs = Math.max(this.#receivedNs, this.outbound.acknowledgedNs) + setting.idleNs - wire.nowNs();
+    const lastHeardNs = Math.max(this.#receivedNs, this.outbound.acknowledgedNs);
+    const remainingNs = lastHeardNs + setting.idleNs - wire.nowNs();
+    if (remainingNs > 0) {
+      wire.schedule(remainingNs, () => this.#checkKeepAlive(setting, 0));
+      return;
+    }
+
     // As in Linux, unacknowledged data is left to the retransmission timeout.
-    const isProbed = remainingNs <= 0 && this.state === 'open' && !this.outbound.isStalled;
-    const outcome = isProbed ? this.outbound.probe() : null;
+    const canProbe = this.state === 'open' && !this.outbound.isStalled;
+    const outcome = canProbe ? this.outbound.probe() : 'skipped';
 
     if (outcome === 'reset') {
       this.receive('reset');
-    } else if (outcome !== 'lost') {
-      wire.schedule(remainingNs > 0 ? remainingNs : setting.idleNs, () => this.#checkKeepAlive(setting, 0));
+    } else if (outcome === 'acknowledged' || outcome === 'skipped') {
+      wire.schedule(setting.idleNs, () => this.#checkKeepAlive(setting, 0));
     } else if (lostProbes < maxProbes) {
       wire.schedule(probeIntervalNs, () => this.#checkKeepAlive(setting, lostProbes + 1));
     } else {
@@ -292,11 +298,11 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   close(mode?: 'reset'): void {
-    if (this.#isClosed) {
+    if (this.#isClosedForProgram) {
       return;
     }
     const { state } = this;
-    this.#isClosed = true;
+    this.#isClosedForProgram = true;
     this.#unsent.length = 0;
     this.bufferedBytes = 0;
     this.#table.remove(this);
@@ -304,6 +310,7 @@ export class SocketEnd implements Socket, PipeEnd {
     if (state === 'connecting') {
       this.#discard();
     } else if (state === 'open' && (mode === 'reset' || this.#unread.length > 0)) {
+      // As in Linux, closing with unread data is a reset too, which tells the peer of the loss.
       this.#reset();
     } else if (state === 'open' && !this.#hasSentFin) {
       this.#sendFin();
@@ -334,7 +341,7 @@ export class SocketEnd implements Socket, PipeEnd {
     // client does.
     this.outbound.wire.schedule(0, () =>
       this.process.deliver(() => {
-        if (!this.#isClosed) {
+        if (!this.#isClosedForProgram) {
           this.#events?.opened();
         }
       }),
@@ -350,7 +357,7 @@ export class SocketEnd implements Socket, PipeEnd {
     } else if (segment === 'end') {
       this.#hasReceivedFin = true;
       this.#scheduleNotify();
-    } else if (this.#isClosed) {
+    } else if (this.#isClosedForProgram) {
       // The program has closed the socket and will never read these bytes, so reset the connection
       // to let the peer know.
       this.#reset();
@@ -429,7 +436,7 @@ export class SocketEnd implements Socket, PipeEnd {
 
   /** The kind of the next event to report to the program. Null if there is nothing to report. */
   #nextEvent(): SocketEventKind | null {
-    if (this.#isClosed) {
+    if (this.#isClosedForProgram) {
       return null;
     }
     if (this.#readState === 'reading' && this.#unread.length > 0) {
@@ -438,6 +445,7 @@ export class SocketEnd implements Socket, PipeEnd {
     if (this.#readState === 'reading' && this.#hasReceivedFin) {
       return 'ended';
     }
+    // A program notices an error only while it reads or writes.
     if (this.#error !== null && (this.#readState === 'reading' || this.#unsent.length > 0)) {
       return 'failed';
     }
@@ -456,6 +464,7 @@ export class SocketEnd implements Socket, PipeEnd {
     this.outbound.wire.schedule(0, this.#deliverNotify);
   }
 
+  // These two are fields, so that no closure is allocated for each notification.
   readonly #deliverNotify = (): void => this.process.deliver(this.#notify);
 
   readonly #notify = (): void => {
@@ -483,7 +492,7 @@ export class SocketEnd implements Socket, PipeEnd {
         events.drained();
         break;
       case 'failed':
-        this.#isClosed = true;
+        this.#isClosedForProgram = true;
         events.failed(this.#error!);
         break;
     }
@@ -510,8 +519,12 @@ export class SocketEnd implements Socket, PipeEnd {
     }
 
     const peer = this.#peer!;
-    peer.#inFlightBytes -= bytes.length;
-    peer.#send();
+    peer.#onReadByPeer(bytes.length);
     return bytes;
+  }
+
+  #onReadByPeer(byteCount: number): void {
+    this.#inFlightBytes -= byteCount;
+    this.#send();
   }
 }

@@ -36,6 +36,7 @@ const retryDelayMs = 100;
  * restart, to check that the node redelivers the same messages.
  */
 interface ReadCursor {
+  /** The node's boot at its latest read, or 0 before the first read. */
   boot: number;
   next: number;
 }
@@ -122,13 +123,15 @@ class BroadcastRun implements WorkloadRun {
 
   #advance(read: DeliveriesValue): void {
     const cursor = this.#cursor(read.node);
+    const readEnd = read.from + read.messages.length;
     if (read.boot > cursor.boot) {
-      // The node has restarted. Reread its deliveries from position 1, so that the checker can
+      // After a restart, reread the node's deliveries from position 1, so that the checker can
       // compare them with the earlier ones.
-      cursor.next = cursor.boot === 0 ? read.from + read.messages.length : 1;
+      const isFirstRead = cursor.boot === 0;
+      cursor.next = isFirstRead ? readEnd : 1;
       cursor.boot = read.boot;
     } else if (read.boot === cursor.boot && read.from <= cursor.next) {
-      cursor.next = Math.max(cursor.next, read.from + read.messages.length);
+      cursor.next = Math.max(cursor.next, readEnd);
     }
   }
 

@@ -66,6 +66,7 @@ function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
     if (type !== 'info') {
       continue;
     }
+    // An unknown outcome ends the process, so whatever it still holds is abandoned.
     for (const [owner, ownerProcess] of processes) {
       if (ownerProcess === process) {
         terminated.add(owner);
@@ -96,7 +97,7 @@ export class LockRun implements WorkloadRun {
   /** The locks currently held, keyed by client number. */
   readonly #held = new Map<number, HeldLock>();
   #ownerCount = 0;
-  #acquired = 0;
+  #acquisitionCount = 0;
 
   /**
    * `holdDurationMs` returns how long to hold a lock, in milliseconds, given the number of
@@ -134,8 +135,8 @@ export class LockRun implements WorkloadRun {
     const key = String(invocation.key);
     this.#locks.completed?.(invocation, completion, client);
     if (f === 'acquire' && completion.type === 'ok') {
-      this.#acquired += 1;
-      const untilNs = this.#context.clock.nowNs() + this.#holdDurationMs(this.#acquired) * 1e6;
+      this.#acquisitionCount += 1;
+      const untilNs = this.#context.clock.nowNs() + this.#holdDurationMs(this.#acquisitionCount) * 1e6;
       this.#held.set(client, { key, owner: String(value), untilNs });
     } else if (completion.type === 'info' || (f === 'release' && completion.type === 'ok')) {
       this.#held.delete(client);
@@ -154,7 +155,7 @@ export class LockRun implements WorkloadRun {
       next: () => (isAbandoned ? 'done' : this.#acquire()),
       probe: () => this.#acquire(),
       completed: (_invocation, { type }) => {
-        if (isInDoubt && type !== 'ok' && ![...this.#held.values()].some(({ key }) => key === lock)) {
+        if (isInDoubt && type !== 'ok' && !this.#isHeld(lock)) {
           isAbandoned = true;
         }
         if (type === 'info') {
@@ -164,8 +165,13 @@ export class LockRun implements WorkloadRun {
     };
   }
 
+  #isHeld(lock: string): boolean {
+    return [...this.#held.values()].some(({ key }) => key === lock);
+  }
+
   #acquire(): Invocation {
-    return { f: 'acquire', value: `owner-${++this.#ownerCount}` };
+    this.#ownerCount += 1;
+    return { f: 'acquire', value: `owner-${this.#ownerCount}` };
   }
 }
 

@@ -36,6 +36,8 @@ const retryDelayMs = 100;
  * plus one per node.
  */
 const maxDeliveries = 5;
+/** A margin on top of that limit, for runs with few elements. */
+const spareDequeues = 1000;
 
 class QueueRun implements WorkloadRun {
   readonly #context: WorkloadContext;
@@ -78,7 +80,7 @@ class QueueRun implements WorkloadRun {
     const { clock, random } = this.#context;
     // A queue that never removes its elements would yield them until the deadline, and fill the
     // history.
-    this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + 1000;
+    this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + spareDequeues;
     while (!deadline.isExpired() && this.#dequeuesLeft > 0) {
       for (const dequeue of [...this.#indeterminate.values()]) {
         await perform(random.pick(nodes), dequeue);
@@ -116,11 +118,12 @@ class QueueRun implements WorkloadRun {
  * verdict is "unknown" instead of "valid" if the run ended before that.
  */
 function checkQueueHistory(history: readonly Operation[], options: QueueOptions): CheckerResult {
-  const lastEnqueue = history.findLast(({ f, type }) => f === 'enqueue' && type === 'ok')?.index ?? -1;
+  // The queue was drained if a dequeue found it empty after the last enqueue, if there was any.
+  const lastEnqueueIndex = history.findLast(({ f, type }) => f === 'enqueue' && type === 'ok')?.index ?? -1;
   const wasDrained = clientPairs(history).some(
     ({ invocation, completion }) =>
       invocation.f === 'dequeue' &&
-      invocation.index > lastEnqueue &&
+      invocation.index > lastEnqueueIndex &&
       completion?.type === 'ok' &&
       completion.value === null,
   );

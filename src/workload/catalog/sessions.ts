@@ -100,6 +100,7 @@ class SessionsRun implements WorkloadRun {
     if (completion.type === 'ok') {
       session.unacknowledged.delete(number);
     } else {
+      // If the session has expired, the message is abandoned at once.
       sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
     }
 
@@ -163,7 +164,9 @@ function findRetryable({ unacknowledged }: Session): number | null {
 }
 
 function startAttempt({ id, last, unacknowledged }: Session, number: number): Invocation {
-  unacknowledged.set(number, { isInFlight: true, failures: unacknowledged.get(number)?.failures ?? 0 });
-  const acknowledged = Math.min(last + 1, ...unacknowledged.keys()) - 1;
+  const failures = unacknowledged.get(number)?.failures ?? 0;
+  unacknowledged.set(number, { isInFlight: true, failures });
+  const firstUnacknowledged = Math.min(last + 1, ...unacknowledged.keys());
+  const acknowledged = firstUnacknowledged - 1;
   return { f: 'send', value: { message: `s${id}-${number}`, session: id, number, acknowledged } satisfies Attempt };
 }

@@ -21,6 +21,9 @@ const requestEndTypes = [
   requestType.copyFail,
 ];
 
+/** A startup message begins with two 32-bit integers: its length, and a version or special code. */
+const startupHeaderBytes = 8;
+
 export interface PostgresEvents {
   /**
    * Called when a client requests a session, with startup parameters such as `user` and `database`.
@@ -108,7 +111,7 @@ export class PostgresConnection {
    */
   #readStartupMessage(): boolean {
     const bytes = this.#buffer;
-    if (this.#isClosed || bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) {
+    if (this.#isClosed || bytes.length < startupHeaderBytes || bytes.length < bytes.readInt32BE(0)) {
       return false;
     }
     const length = bytes.readInt32BE(0);
@@ -119,15 +122,10 @@ export class PostgresConnection {
       // Refuse encryption. The client then sends another startup message.
       this.#socket.write(Buffer.from('N'));
     } else if (version === startupCodes.cancel) {
-      this.#events.onCancel(bytes.readInt32BE(8));
+      this.#events.onCancel(bytes.readInt32BE(startupHeaderBytes));
     } else {
       this.#hasStarted = true;
-      const fields = bytes.toString('utf8', 8, length).split('\0');
-      const parameters = new Map<string, string>();
-      for (let index = 0; index + 1 < fields.length && fields[index] !== ''; index += 2) {
-        parameters.set(fields[index] ?? '', fields[index + 1] ?? '');
-      }
-      this.#events.onStartup(parameters);
+      this.#events.onStartup(parseParameters(bytes.toString('utf8', startupHeaderBytes, length)));
     }
     return true;
   }
@@ -148,13 +146,26 @@ export class PostgresConnection {
     if (type === requestType.query && isCopyFromStdin(readStrings(request, 1)[0] ?? '')) {
       // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`.
       // Send that response from here, and hold back the query until the data has arrived. The
-      // server then receives both together.
+      // server then receives both together. The zeros mean text format and no columns.
       this.#socket.write(encodeMessage(replyType.copyInResponse, Buffer.from([0, 0, 0])));
       return;
     }
     this.#events.onRequest(this.#request.splice(0));
   }
 }
+
+/** Parses NUL-terminated names and values, which alternate up to an empty name. */
+function parseParameters(text: string): ReadonlyMap<string, string> {
+  const fields = text.split('\0');
+  const parameters = new Map<string, string>();
+  for (let index = 0; index + 1 < fields.length && fields[index] !== ''; index += 2) {
+    parameters.set(fields[index]!, fields[index + 1]!);
+  }
+  return parameters;
+}
+
+/** `-c name=value` or `--name=value`. A backslash in the value escapes the next character. */
+const settingOption = /(?:-c\s*|--)([\w.]+)=((?:\\.|\S)*)/g;
 
 /**
  * Returns a client's startup parameters, with `options`, which is a command line, replaced by the
@@ -164,7 +175,7 @@ export function parseStartupSettings(
   parameters: ReadonlyMap<string, string>,
 ): readonly (readonly [name: string, value: string])[] {
   const { options = '', ...others } = Object.fromEntries(parameters);
-  const optionSettings = [...options.matchAll(/(?:-c\s*|--)([\w.]+)=((?:\\.|\S)*)/g)].map(
+  const optionSettings = [...options.matchAll(settingOption)].map(
     ([, name = '', value = '']) => [name, value.replaceAll(/\\(.)/g, '$1')] as const,
   );
   return [...Object.entries(others), ...optionSettings];

@@ -106,8 +106,13 @@ async function awaitLock(folder: string): Promise<DirectoryLock> {
 }
 
 const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock', 'node_modules/.package-lock.json'];
+/**
+ * Packages, logs, documents, and hidden files other than the likes of `.env` and `.sequelizerc`.
+ */
 const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))$/;
+/** The folder of a run is named after the time of its start. */
 const runFolderName = /^\d{8}T\d{6}\.\d{3}Z/;
+/** For a larger file, the time of its last change is hashed instead of its content. */
 const maxHashedBytes = 10e6;
 
 /**
@@ -115,7 +120,8 @@ const maxHashedBytes = 10e6;
  * packages.
  */
 function hashProject(cwd: string): string {
-  const root = ancestorFolders(cwd).find((folder) => lockFiles.some((name) => existsSync(join(folder, name)))) ?? cwd;
+  const hasLockFile = (folder: string): boolean => lockFiles.some((name) => existsSync(join(folder, name)));
+  const root = ancestorFolders(cwd).find(hasLockFile) ?? cwd;
   return hashFolder(root, createHash('sha256')).digest('hex');
 }
 
@@ -193,13 +199,15 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   const ending = child.killed ? `it did not end within ${timeoutMs / 1000} s` : `it exited with status ${status}`;
   const connection = isConnected ? '' : `, without connecting to ${job.host}`;
   const plainOutput = stripVTControlCharacters(output).trim() || 'none';
-  throw migrationError(
-    job.command,
-    `${ending}${connection}. Output: ${plainOutput}`,
-    `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}. Adjust \`command\`, \`cwd\` or \`environment\` in \`migrations\`.`,
-  );
+  const remedy =
+    `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}. ` +
+    'Adjust `command`, `cwd` or `environment` in `migrations`.';
+  throw migrationError(job.command, `${ending}${connection}. Output: ${plainOutput}`, remedy);
 }
 
+/**
+ * A PostgreSQL URL up to its host and port. The group `start` is all that comes before the host.
+ */
 const urlStart = /^(?<start>postgres(?:ql)?:\/\/(?:[^/]*@)?)[^/?]*/;
 
 /**
@@ -218,6 +226,7 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
     env[name] = value.replace(urlStart, `$<start>127.0.0.1:${port}`);
   }
 
+  const binFolders = ancestorFolders(cwd).map((folder) => join(folder, 'node_modules', '.bin'));
   const preload = `data:text/javascript;base64,${btoa(redirectModule(host, port))}`;
 
   return {
@@ -227,7 +236,7 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
     PGSERVICE: undefined,
     PGHOST: '127.0.0.1',
     PGPORT: String(port),
-    PATH: [...ancestorFolders(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
+    PATH: [...binFolders, env['PATH']].join(delimiter),
     NODE_OPTIONS: `--import=${preload} ${env['NODE_OPTIONS'] ?? ''}`,
   };
 }
@@ -257,11 +266,13 @@ function redirectModule(host: string, port: number): string {
     };`;
 }
 
+const envFileNames = ['.env', '.env.local', '.env.development', '.env.test', '.env.production'];
+/** Matches the name in `DB_URL="postgres://..."`. */
+const urlVariableName = /\w+(?=\s*=\s*["']?postgres(?:ql)?:\/\/)/g;
+
 function urlNamesInEnvFiles(cwd: string): readonly string[] {
   return [join(cwd, 'prisma'), ...ancestorFolders(cwd)]
-    .flatMap((folder) =>
-      ['.env', '.env.local', '.env.development', '.env.test', '.env.production'].map((name) => join(folder, name)),
-    )
+    .flatMap((folder) => envFileNames.map((name) => join(folder, name)))
     .filter((file) => existsSync(file) && statSync(file).isFile())
-    .flatMap((file) => readFileSync(file, 'utf8').match(/\w+(?=\s*=\s*["']?postgres(?:ql)?:\/\/)/g) ?? []);
+    .flatMap((file) => readFileSync(file, 'utf8').match(urlVariableName) ?? []);
 }

@@ -7,12 +7,17 @@ import { type Migration, migrationError } from './content.ts';
  * baseline files, such as `U1__a.sql`.
  */
 const skippedFile = /(?:^|[./\\])(?:down|undo|rollback|revert)[./\\]|(?:^|[/\\])[UB]\d[\d._]*__/;
+
+/** What dbmate, goose and sql-migrate write before `up` or `down`. */
+const toolPrefix = String.raw`(?:migrate:|\+goose |\+migrate )`;
+
 /**
  * Matches the comments with which dbmate, goose, sql-migrate and node-pg-migrate begin the two
  * parts of a file.
  */
-const partStart = /^(?=--\s*(?:(?:migrate:|\+goose |\+migrate )(?:up|down)\b|(?:up|down)(?: migration)?\s*$))/im;
-const downPart = /^--\s*(?:(?:migrate:|\+goose |\+migrate )down\b|down(?: migration)?[ \t\r]*\n)/i;
+const partStart = new RegExp(String.raw`^(?=--\s*(?:${toolPrefix}(?:up|down)\b|(?:up|down)(?: migration)?\s*$))`, 'im');
+/** Matches a part that begins like `-- +goose Down` or `-- Down Migration`. */
+const downPart = new RegExp(String.raw`^--\s*(?:${toolPrefix}down\b|down(?: migration)?[ \t\r]*\n)`, 'i');
 const useCommand = "Use the project's own tool, as in `migrations: { command: 'npm run migrate' }`.";
 
 /**
@@ -74,6 +79,7 @@ function versionOf(folder: string, file: string): string {
   if (basename(file).startsWith('R__')) {
     return 'R';
   }
+  // Each segment of the path may begin with a version: `v2/V1_3__a.sql` has the version `2.1.3`.
   const versions = file.match(/(?<=(?:^|[/\\])V?)\d+(?:[._-]\d+)*/gi);
   if (versions === null) {
     throw migrationError(join(folder, file), 'its name does not begin with a version', useCommand);

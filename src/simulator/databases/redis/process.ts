@@ -34,9 +34,11 @@ interface RedisExports {
 
 /** OS functions that are no-ops on a simulated machine, such as those for signals and threads. */
 const noopImports = new Set(
-  `anetBlock anetCloexec anetDisableTcpNoDelay anetEnableTcpNoDelay anetKeepAlive anetNonBlock anetRecvTimeout anetSendTimeout anetSetSockMarkId
-  fchmod flock openlog pthread_mutex_init pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock pthread_self pthread_setcancelstate
-  pthread_setcanceltype setitimer setrlimit sigaction sigemptyset syslog tzset umask`.split(/\s+/),
+  `anetBlock anetCloexec anetDisableTcpNoDelay anetEnableTcpNoDelay anetKeepAlive anetNonBlock
+  anetRecvTimeout anetSendTimeout anetSetSockMarkId
+  pthread_mutex_init pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock
+  pthread_self pthread_setcancelstate pthread_setcanceltype
+  fchmod flock openlog setitimer setrlimit sigaction sigemptyset syslog tzset umask`.split(/\s+/),
 );
 
 /** The process ID that Redis sees for both itself and its child. */
@@ -48,6 +50,10 @@ const readable = 1;
 const writable = 2;
 /** The open file limit. Redis reduces its client limit if this is too low. */
 const maxOpenFiles = 20_000;
+
+/** The sizes of a page of memory and of a pointer in WebAssembly. */
+const pageBytes = 65_536;
+const pointerBytes = 4;
 
 let compiled: WasmModule | null = null;
 
@@ -87,7 +93,8 @@ export class RedisProcess {
    * there is no child.
    */
   #childStatus: number | null = null;
-  #killChild: () => void = () => undefined;
+  /** The child whose disk calls are being replayed, if any. */
+  #child: ChildReplay | null = null;
   #hasExited = false;
   /** Called when Redis exits after being asked to shut down. */
   #onShutdown: (() => void) | null = null;
@@ -119,16 +126,16 @@ export class RedisProcess {
     );
   }
 
-  /** Runs Redis until it blocks. */
-  #run(action: () => void): void {
+  /** Calls `action`, and then runs Redis until it blocks. */
+  #run(action?: () => void): void {
     if (this.#hasExited) {
       return;
     }
     try {
-      action();
+      action?.();
       const sleepUs = this.#redis.turn();
       this.#timer?.cancel();
-      this.#timer = this.#machine.clock.setTimer(sleepUs / 1000, () => this.#run(() => undefined));
+      this.#timer = this.#machine.clock.setTimer(sleepUs / 1000, () => this.#run());
     } catch (error) {
       this.#hasExited = true;
       if (this.#onShutdown !== null && error instanceof ProgramExit && error.status === 0) {
@@ -147,9 +154,10 @@ export class RedisProcess {
       this.#wasi.bytes(pointer, bytes.length).set(bytes);
       return pointer;
     });
-    const argv = this.#redis.malloc(pointers.length * 4 + 4);
+    // The array ends with a null pointer.
+    const argv = this.#redis.malloc((pointers.length + 1) * pointerBytes);
     for (const [index, pointer] of [...pointers, 0].entries()) {
-      this.#wasi.view.setUint32(argv + index * 4, pointer, true);
+      this.#wasi.view.setUint32(argv + index * pointerBytes, pointer, true);
     }
     return argv;
   }
@@ -174,9 +182,13 @@ export class RedisProcess {
     return redis;
   }
 
-  /** The functions declared in posix.h, machine.c and ae_select.c. */
+  /**
+   * The functions declared in posix.h, machine.c and ae_select.c. As in C, -1 means failure, and
+   * further results are written through pointers.
+   */
   #hostFunctions(wasi: Wasi, redis: () => RedisExports) {
     return {
+      /** Stands in for `setjmp`: calls a C function, and restores the stack if it jumps out. */
       call_until_jump: (index: number, first: number, second: number) => {
         const { __stack_pointer: stack, __indirect_function_table: table } = redis();
         const top = stack.value;
@@ -206,6 +218,7 @@ export class RedisProcess {
         const connection = wasi.openFiles.get(fd) as OpenConnection;
         return mask & ((connection.canRead ? readable : 0) | (connection.canWrite ? writable : 0));
       },
+      /** Writes the host of one end to `text`, as a C string, and returns its port. */
       address_of: (fd: number, isLocal: number, text: number, length: number) => {
         const connection = wasi.openFiles.get(fd) as Partial<OpenConnection> | undefined;
         const address: Address | undefined = isLocal === 0 ? connection?.remote : connection?.local;
@@ -228,6 +241,7 @@ export class RedisProcess {
         return 0;
       },
       getrlimit: (_kind: number, limits: number) => {
+        // The soft limit and the hard limit.
         for (const pointer of [limits, limits + 8]) {
           wasi.view.setBigUint64(pointer, BigInt(maxOpenFiles), true);
         }
@@ -262,8 +276,8 @@ export class RedisProcess {
   #listen(port: number): number {
     const backlog: OpenConnection[] = [];
     const listening = this.#sockets.listen(port, (socket) => {
-      backlog.push(wrapSocket(socket, () => this.#run(() => undefined)));
-      this.#run(() => undefined);
+      backlog.push(wrapSocket(socket, () => this.#run()));
+      this.#run();
     });
     if (!listening.ok) {
       return -1;
@@ -282,7 +296,8 @@ export class RedisProcess {
   #startChild(purpose: number): number {
     const calls: RecordedCall[] = [];
     const status = this.#runChild(purpose, calls);
-    this.#replayChild(calls, status);
+    this.#child = { calls, status, descriptors: new Map(), isKilled: false };
+    this.#replayNextCall(this.#child);
     return fakePid;
   }
 
@@ -311,50 +326,56 @@ export class RedisProcess {
     }
   }
 
-  /**
-   * Performs a child's disk calls. It then exits with `status`, unless one fails or it is killed.
-   */
-  #replayChild(calls: RecordedCall[], status: number): void {
-    const end = (exitStatus: number): void => {
-      this.#childStatus = exitStatus << 8;
-      this.#killChild = () => undefined;
-    };
-    let isStopped = false;
-    this.#killChild = () => {
-      isStopped = true;
-      end(killedStatus);
-    };
+  /** Performs a child's disk calls one by one, until one fails or the child is killed. */
+  #replayNextCall(child: ChildReplay): void {
+    const call = child.calls.shift();
+    if (call === undefined) {
+      this.#endChild(child.status);
+      return;
+    }
 
-    /** Maps the placeholder descriptors that the child saw to the real ones. */
-    const descriptors = new Map<unknown, number>();
-    const replayNextCall = (): void => {
-      const next = calls.shift();
-      if (next === undefined) {
-        end(status);
+    const { name, args, result } = call;
+    const [fdOrPath, ...rest] = args;
+    const file = typeof fdOrPath === 'number' ? child.descriptors.get(fdOrPath) : fdOrPath;
+    const realArgs = [file, ...rest];
+    this.#files.callAsync(name, realArgs as Parameters<FileSyscalls[typeof name]>, (outcome) => {
+      if (child.isKilled) {
         return;
       }
-      const { name, args, result } = next;
-      const [first, ...rest] = args;
-      const realArgs = [typeof first === 'number' ? descriptors.get(first) : first, ...rest];
-      this.#files.callAsync(name, realArgs as Parameters<FileSyscalls[typeof name]>, (outcome) => {
-        if (isStopped) {
-          return;
-        }
-        if (!outcome.ok) {
-          end(1);
-          return;
-        }
-        if (name === 'open') {
-          descriptors.set(result, Number(outcome.value));
-        }
-        replayNextCall();
-      });
-    };
-    replayNextCall();
+      if (!outcome.ok) {
+        this.#endChild(1);
+        return;
+      }
+      if (name === 'open') {
+        child.descriptors.set(result, Number(outcome.value));
+      }
+      this.#replayNextCall(child);
+    });
+  }
+
+  #killChild(): void {
+    if (this.#child !== null) {
+      this.#child.isKilled = true;
+      this.#endChild(killedStatus);
+    }
+  }
+
+  #endChild(exitStatus: number): void {
+    // `waitpid` has the exit status in its second byte.
+    this.#childStatus = exitStatus << 8;
+    this.#child = null;
   }
 }
 
-const pageBytes = 65_536;
+interface ChildReplay {
+  /** The calls that have not been replayed yet. */
+  readonly calls: RecordedCall[];
+  /** The exit status if all calls succeed. */
+  readonly status: number;
+  /** Maps the placeholder descriptors that the child saw to the real ones. */
+  readonly descriptors: Map<unknown, number>;
+  isKilled: boolean;
+}
 
 /**
  * A disk call that a child process made, recorded to be performed later. `result` is the made-up

@@ -53,6 +53,19 @@ const fileTypes = { directory: 3, file: 4, characters: 2 } as const;
 const flags = { create: 1, exclusive: 4, truncate: 8, append: 1, sync: 0x12, read: 2n, write: 0x40n } as const;
 const whence = { start: 0, current: 1 } as const;
 const wallClockId = 0;
+const littleEndian = true;
+
+type PathOpenArgs = [
+  directory: number,
+  links: number,
+  path: number,
+  length: number,
+  openFlags: number,
+  rights: bigint,
+  inherited: bigint,
+  mode: number,
+  result: number,
+];
 
 type SystemCall = (...args: never[]) => number;
 
@@ -136,7 +149,7 @@ export class Wasi {
     clock_time_get: (clock: number, _precision: bigint, result: number) => {
       const { nowNs, wallMs } = this.#machine.clock;
       const timeNs = clock === wallClockId ? BigInt(wallMs()) * 1_000_000n : BigInt(nowNs());
-      this.view.setBigUint64(result, timeNs, true);
+      this.view.setBigUint64(result, timeNs, littleEndian);
       return 0;
     },
     proc_exit: (status: number) => {
@@ -156,20 +169,9 @@ export class Wasi {
       this.view.setUint8(path, '/'.charCodeAt(0));
       return 0;
     },
-    path_open: (
-      ...[, , path, length, openFlags, rights, , mode, result]: [
-        directory: number,
-        links: number,
-        path: number,
-        length: number,
-        openFlags: number,
-        rights: bigint,
-        inherited: bigint,
-        mode: number,
-        result: number,
-      ]
-    ) =>
+    path_open: (...args: PathOpenArgs) =>
       this.tryCall(() => {
+        const [_directory, _links, path, length, openFlags, rights, _inherited, mode, result] = args;
         const name = this.#readPath(path, length);
         const stream = name === '/dev/urandom' ? this.#randomBytes() : this.#openFile(name, openFlags, rights, mode);
         this.#writeU32(result, this.add(stream));
@@ -197,16 +199,18 @@ export class Wasi {
     fd_write: (fd: number, iovecs: number, count: number, result: number) =>
       this.tryCall(() => {
         const written = Array.from({ length: count }, (_, piece) => this.bytes(...this.#readIovec(iovecs, piece)));
-        this.#writeU32(result, requireMethod(this.#getStream(fd).write)(concatBytes(written)));
+        const write = requireMethod(this.#getStream(fd).write);
+        this.#writeU32(result, write(concatBytes(written)));
       }),
     fd_seek: (fd: number, offset: bigint, from: number, result: number) =>
       this.tryCall(() => {
-        const position = requireMethod(this.#getStream(fd).seek)(Number(offset), from);
-        this.view.setBigUint64(result, BigInt(position), true);
+        const seek = requireMethod(this.#getStream(fd).seek);
+        const position = seek(Number(offset), from);
+        this.view.setBigUint64(result, BigInt(position), littleEndian);
       }),
-    fd_sync: (fd: number) => this.tryCall(() => this.#files('sync', this.#diskFd(fd))),
+    fd_sync: (fd: number) => this.tryCall(() => this.#callDisk('sync', this.#diskFd(fd))),
     fd_filestat_set_size: (fd: number, size: bigint) =>
-      this.tryCall(() => this.#files('truncate', this.#diskFd(fd), Number(size))),
+      this.tryCall(() => this.#callDisk('truncate', this.#diskFd(fd), Number(size))),
     fd_fdstat_set_flags: () => 0,
     fd_fdstat_get: (fd: number, result: number) => {
       // Eight bytes with the type and no flags, and then sixteen that grant all rights.
@@ -220,29 +224,32 @@ export class Wasi {
     path_filestat_get: (_fd: number, _links: number, path: number, length: number, result: number) =>
       this.tryCall(() => this.#writeFilestat(this.#readPath(path, length), result)),
     path_create_directory: (_fd: number, path: number, length: number) =>
-      this.tryCall(() => this.#files('makeDirectory', this.#readPath(path, length), 0o755)),
+      this.tryCall(() => this.#callDisk('makeDirectory', this.#readPath(path, length), 0o755)),
     path_unlink_file: (_fd: number, path: number, length: number) =>
-      this.tryCall(() => this.#files('remove', this.#readPath(path, length))),
+      this.tryCall(() => this.#callDisk('remove', this.#readPath(path, length))),
     path_rename: (_fd: number, from: number, fromLength: number, _to: number, to: number, toLength: number) =>
-      this.tryCall(() => this.#files('rename', this.#readPath(from, fromLength), this.#readPath(to, toLength))),
+      this.tryCall(() => this.#callDisk('rename', this.#readPath(from, fromLength), this.#readPath(to, toLength))),
   };
 
-  get #files(): FileSystem['callSync'] {
+  get #callDisk(): FileSystem['callSync'] {
     return this.#machine.files.callSync;
   }
 
   #writeU32(pointer: number, value: number): void {
-    this.view.setUint32(pointer, value, true);
+    this.view.setUint32(pointer, value, littleEndian);
   }
 
   /** Returns an absolute path, without empty or `.` segments. */
   #readPath(pointer: number, length: number): string {
-    return `/${new TextDecoder().decode(this.bytes(pointer, length))}`.replace(/\/\.?(?=\/|$)/g, '') || '/';
+    const path = new TextDecoder().decode(this.bytes(pointer, length));
+    const segments = path.split('/').filter((segment) => segment !== '' && segment !== '.');
+    return `/${segments.join('/')}`;
   }
 
   /** The address and length of one buffer in an iovec array. */
   #readIovec(iovecs: number, index: number): readonly [pointer: number, length: number] {
-    return [this.view.getUint32(iovecs + index * 8, true), this.view.getUint32(iovecs + index * 8 + 4, true)];
+    const entry = iovecs + index * 8;
+    return [this.view.getUint32(entry, littleEndian), this.view.getUint32(entry + 4, littleEndian)];
   }
 
   #getStream(fd: number): OpenStream {
@@ -263,7 +270,7 @@ export class Wasi {
 
   #openFile(path: string, openFlags: number, rights: bigint, mode: number): OpenStream {
     const appends = (mode & flags.append) !== 0;
-    const fd = this.#files('open', path, {
+    const fd = this.#callDisk('open', path, {
       read: (rights & flags.read) !== 0n,
       write: (rights & flags.write) !== 0n,
       append: appends,
@@ -281,12 +288,12 @@ export class Wasi {
     return {
       fd,
       read: (length) => {
-        const bytes = this.#files('read', fd, position, length);
+        const bytes = this.#callDisk('read', fd, position, length);
         position += bytes.length;
         return bytes;
       },
       write: (bytes) => {
-        const written = this.#files('write', fd, position, bytes);
+        const written = this.#callDisk('write', fd, position, bytes);
         position += written;
         return written;
       },
@@ -296,11 +303,11 @@ export class Wasi {
         } else if (from === whence.current) {
           position += offset;
         } else {
-          position = this.#files('status', fd).bytes + offset;
+          position = this.#callDisk('status', fd).bytes + offset;
         }
         return position;
       },
-      close: () => this.#files('close', fd),
+      close: () => this.#callDisk('close', fd),
     };
   }
 
@@ -312,13 +319,13 @@ export class Wasi {
   }
 
   #writeFilestat(file: string | number, result: number): void {
-    const { isDirectory, inode, bytes, atimeMs, mtimeMs, ctimeMs } = this.#files('status', file);
+    const { isDirectory, inode, bytes, atimeMs, mtimeMs, ctimeMs } = this.#callDisk('status', file);
     const { view } = this;
     // The device, the inode, the type, the number of links and the size.
     const fields = [1, inode, isDirectory ? fileTypes.directory : fileTypes.file, 1, bytes];
     const times = [atimeMs, mtimeMs, ctimeMs].map((ms) => ms * 1e6);
     for (const [index, field] of [...fields, ...times].entries()) {
-      view.setBigUint64(result + index * 8, BigInt(field), true);
+      view.setBigUint64(result + index * 8, BigInt(field), littleEndian);
     }
   }
 

@@ -69,18 +69,10 @@ export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name
     http: () => createHttpModule(simProcess, net(), timers),
     http2: () => createHttp2Module(simProcess, { net: net(), tls: tls(), timers, ServerResponse: serverResponse() }),
     https: () => createHttpsModule(simProcess, tls(), { timers, ServerResponse: serverResponse() }),
-    module: () =>
-      createModuleBuiltin(nodeRequire('node:module'), (from) =>
-        requireFrom(String(from).startsWith('file:') ? fileURLToPath(from) : String(from)),
-      ),
+    module: () => createModuleBuiltin(nodeRequire('node:module'), (from) => requireFrom(toPath(from))),
     net: () => net().module,
     os: () => createOsModule(simProcess, process),
-    perf_hooks: () =>
-      overrideModule(perfHooks, {
-        performance: simProcess.globals?.performance,
-        monitorEventLoopDelay: () =>
-          Object.assign(perfHooks.createHistogram(), { enable: () => true, disable: () => true }),
-      }),
+    perf_hooks: () => createPerfHooksModule(simProcess),
     process: () => process,
     sqlite: () => stubModule('sqlite', nodeRequire('node:sqlite')),
     timers: () => timers,
@@ -121,6 +113,19 @@ function loadOtherBuiltin(name: string): unknown {
   }
   const module = nodeRequire(`node:${name}`) as object;
   return pureModules.has(name) ? module : stubModule(name, module, allowedFunctions[name]);
+}
+
+function toPath(pathOrUrl: string | URL): string {
+  return String(pathOrUrl).startsWith('file:') ? fileURLToPath(pathOrUrl) : String(pathOrUrl);
+}
+
+/** Creates `node:perf_hooks`, whose histogram of event loop delays stays empty. */
+function createPerfHooksModule({ globals }: SimProcess): ModuleExports {
+  const switches = { enable: () => true, disable: () => true };
+  return overrideModule(perfHooks, {
+    performance: globals?.performance,
+    monitorEventLoopDelay: () => Object.assign(perfHooks.createHistogram(), switches),
+  });
 }
 
 /**

@@ -16,6 +16,7 @@ import { findWorkingProgram } from './probes.ts';
  * requests.
  */
 const maxProbesWhileServing = 3;
+/** The exit status of a shell that cannot find a program. */
 const notFoundStatus = 127;
 const shellPid = 99;
 
@@ -39,7 +40,7 @@ interface Command {
  */
 export function createChildProcessModule(simProcess: SimProcess, optional: readonly string[]): ModuleExports {
   const { refusals, machine } = simProcess;
-  const probeCounts = new Map<string, number>();
+  const classifier = new CommandClassifier(optional);
 
   /**
    * Wraps a function of the module, so that only probes reach `run`, which simulates the failure.
@@ -48,13 +49,8 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
     (name: string, run: (simProcess: SimProcess, command: Command) => unknown) =>
     (...args: readonly unknown[]): unknown => {
       const command = parseCommand(name, args);
-      const working = findWorkingProgram(command.line, optional);
-      // Arguments are left out of messages, because they may hold credentials.
-      const program = working ?? basename(/[\w./-]+/.exec(command.line)?.[0] ?? '');
       const site = refusals.callSite();
-      const count = (probeCounts.get(program + site) ?? 0) + (simProcess.isServing ? 1 : 0);
-      probeCounts.set(program + site, count);
-      const isWork = working !== undefined || (count > maxProbesWhileServing && !optional.includes(program));
+      const { program, isWork } = classifier.classify(command, site, simProcess);
       const remedy = isWork
         ? `Use --backend docker. If the service works without it, add \`optionalCommands: ['${program}']\` to the system.`
         : 'If the service cannot do without it, use --backend docker.';
@@ -68,7 +64,8 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
         throw error;
       }
 
-      refusals.note(error, command.shellError === null ? `${command.file} ENOENT` : `Command failed: ${command.line}`);
+      const failureText = command.shellError === null ? `${command.file} ENOENT` : `Command failed: ${command.line}`;
+      refusals.note(error, failureText);
       machine.warn?.(`the child process \`${program}\` failed as if it were not installed${site}`);
       return run(simProcess, command);
     };
@@ -80,6 +77,35 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
   }
   return stubModule('child_process', childProcess, [], overrides);
 }
+
+/** Tells work, which a program needs, from probes, which may fail. */
+class CommandClassifier {
+  readonly #optional: readonly string[];
+  /** The number of calls while clients were served, by program and call site. */
+  readonly #counts = new Map<string, number>();
+
+  constructor(optional: readonly string[]) {
+    this.#optional = optional;
+  }
+
+  /** Names only the program, because its arguments may hold credentials. */
+  classify({ line }: Command, site: string, { isServing }: SimProcess): { program: string; isWork: boolean } {
+    const workingProgram = findWorkingProgram(line, this.#optional);
+    const firstWord = /[\w./-]+/.exec(line)?.[0] ?? '';
+    const program = workingProgram ?? basename(firstWord);
+
+    const key = program + site;
+    const earlierCount = this.#counts.get(key) ?? 0;
+    const count = isServing ? earlierCount + 1 : earlierCount;
+    this.#counts.set(key, count);
+
+    const isTooFrequent = count > maxProbesWhileServing && !this.#optional.includes(program);
+    return { program, isWork: workingProgram !== undefined || isTooFrequent };
+  }
+}
+
+/** A program and its arguments, with no pipe, redirection, substitution or shell built-in. */
+const simpleCommand = /^(?!command |type |ulimit )(?<program>[\w./-]+)( [^|&;<>()`$\n]*)?$/;
 
 function parseCommand(functionName: string, [first, ...rest]: readonly unknown[]): Command {
   const usesShell = functionName === 'exec' || functionName === 'execSync';
@@ -94,7 +120,7 @@ function parseCommand(functionName: string, [first, ...rest]: readonly unknown[]
   const file = typeof shell === 'string' ? shell : '/bin/sh';
   // Only a shell could evaluate more than a simple command. So the shell is missing then, as in a
   // distroless image.
-  const [, program] = /^(?!command |type |ulimit )([\w./-]+)( [^|&;<>()`$\n]*)?$/.exec(line) ?? [];
+  const program = simpleCommand.exec(line)?.groups?.['program'];
   const shellError = program !== undefined && file === '/bin/sh' ? `${file}: 1: ${program}: not found\n` : null;
   return { line, file, args: ['-c', line], shellError, options, callback };
 }
@@ -137,7 +163,8 @@ function spawn(simProcess: SimProcess, command: Command): EventEmitter {
   const later = (action: () => void): void => simProcess.scheduleInPhase('sockets', AsyncResource.bind(action));
   process.nextTick(() => {
     if (shellError !== null) {
-      return void child.emit('spawn');
+      child.emit('spawn');
+      return;
     }
     const error = missingFileError('spawn', command);
     child.exitCode = error.errno;
@@ -187,6 +214,7 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
   const { shellError, options } = command;
   if (shellError === null) {
     const error = missingFileError('spawnSync', command);
+    // Node's value for the missing output depends on its version.
     const none = Number.parseInt(process.versions.node, 10) < 22 ? null : undefined;
     return { error, status: null, signal: null, output: null, pid: 0, stdout: none, stderr: none };
   }

@@ -15,42 +15,51 @@ export interface SimCrypto {
 }
 
 export function createCryptoModule(simProcess: SimProcess): SimCrypto {
+  const randomFunctions = createRandomFunctions(simProcess);
+  const { getRandomValues, randomUUID } = randomFunctions;
+  const subtle = createSubtle(simProcess);
+  const webcrypto = { getRandomValues, randomUUID, subtle };
+  const overrides = { ...createThreadPoolFunctions(simProcess), ...randomFunctions, webcrypto, subtle };
+  return { module: overrideModule(crypto, overrides), webcrypto };
+}
+
+function createRandomFunctions(simProcess: SimProcess) {
+  const { random } = simProcess;
   const fill = <View extends NodeJS.ArrayBufferView>(view: View, offset = 0, size = view.byteLength - offset): View => {
     const bytes = new Uint8Array(view.buffer, view.byteOffset + offset, size);
     for (let index = 0; index < size; index++) {
-      bytes[index] = simProcess.random.integer(0, 255);
+      bytes[index] = random.integer(0, 255);
     }
     return view;
   };
   const randomBytes = (size: number): Buffer => fill(Buffer.alloc(size));
-  const randomUUID = (): string => formatUuid(randomBytes(16));
-  const randomInRange = (low: number, high: number): number =>
-    low + Math.floor(simProcess.random.fraction() * (high - low));
 
-  /**
-   * Wraps `compute` to support both calling styles. If the last argument is a callback, the result
-   * is passed to it. Otherwise the result is returned.
-   */
-  const syncOrCallback =
-    <Args extends readonly never[]>(compute: (...args: Args) => unknown) =>
-    (...args: readonly unknown[]): unknown => {
-      const done = args.at(-1);
-      if (typeof done !== 'function') {
-        return compute(...(args as unknown as Args));
-      }
-      simProcess.runWithCallback(() => compute(...(args.slice(0, -1) as unknown as Args)), done as NodeCallback);
-      return undefined;
-    };
+  return {
+    randomBytes: syncOrCallback(simProcess, randomBytes),
+    pseudoRandomBytes: syncOrCallback(simProcess, randomBytes),
+    randomFillSync: fill,
+    randomFill: syncOrCallback(simProcess, fill),
+    randomInt: syncOrCallback(simProcess, (first: number, second?: number) => {
+      const low = second === undefined ? 0 : first;
+      const high = second ?? first;
+      // Let Node throw its usual error if the arguments are invalid.
+      crypto.randomInt(low, high);
+      return low + Math.floor(random.fraction() * (high - low));
+    }),
+    randomUUID: (): string => formatUuid(randomBytes(16)),
+    getRandomValues: fill,
+  };
+}
 
-  /** Replacements for the functions that Node runs on its thread pool when given a callback. */
-  const threadPoolFunctions: ModuleExports = {
-    sign: syncOrCallback(crypto.sign),
-    verify: syncOrCallback(crypto.verify),
+/** Replaces the functions that Node runs on its thread pool, by way of their synchronous twins. */
+function createThreadPoolFunctions(simProcess: SimProcess): ModuleExports {
+  const functions: ModuleExports = {
+    sign: syncOrCallback(simProcess, crypto.sign),
+    verify: syncOrCallback(simProcess, crypto.verify),
   };
   for (const [name, compute] of Object.entries(crypto)) {
-    const [, asyncName] = /^(.*)Sync$/.exec(name) ?? [];
-    if (asyncName !== undefined) {
-      threadPoolFunctions[asyncName] = syncOrCallback(compute as Compute);
+    if (name.endsWith('Sync')) {
+      functions[name.replace(/Sync$/, '')] = syncOrCallback(simProcess, compute as Compute);
     }
   }
 
@@ -63,47 +72,40 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
       done(error, publicKey, privateKey);
     });
   };
-  Object.defineProperty(generateKeyPair, promisify.custom, {
-    value: promisify(threadPoolFunctions['generateKeyPair'] as Compute),
-  });
+  const promiseOfPair = promisify(functions['generateKeyPair'] as Compute);
+  Object.defineProperty(generateKeyPair, promisify.custom, { value: promiseOfPair });
+  return { ...functions, generateKeyPair };
+}
 
-  // WebCrypto has no synchronous variants, so virtual time waits for the real thread pool.
-  const subtle = new Proxy(crypto.webcrypto.subtle, {
-    get:
-      (target, name) =>
-      (...args: readonly unknown[]) =>
-        simProcess.runInThreadPool(() =>
-          Reflect.apply(Reflect.get(target, name) as () => Promise<unknown>, target, args),
-        ),
+/** WebCrypto has no synchronous variants, so virtual time waits for the real thread pool. */
+function createSubtle(simProcess: SimProcess): object {
+  return new Proxy(crypto.webcrypto.subtle, {
+    get: (target, name) => {
+      const method = Reflect.get(target, name) as () => Promise<unknown>;
+      return (...args: readonly unknown[]) => simProcess.runInThreadPool(() => Reflect.apply(method, target, args));
+    },
   });
-  const webcrypto = { getRandomValues: fill, randomUUID, subtle };
+}
 
-  const module = overrideModule(crypto, {
-    ...threadPoolFunctions,
-    generateKeyPair,
-    randomBytes: syncOrCallback(randomBytes),
-    pseudoRandomBytes: syncOrCallback(randomBytes),
-    randomFillSync: fill,
-    randomFill: syncOrCallback(fill),
-    randomInt: syncOrCallback((first: number, second?: number) => {
-      const low = second === undefined ? 0 : first;
-      const high = second ?? first;
-      // Call Node's `randomInt` only to validate the arguments. It throws the usual error if they
-      // are invalid.
-      crypto.randomInt(low, high);
-      return randomInRange(low, high);
-    }),
-    randomUUID,
-    getRandomValues: fill,
-    webcrypto,
-    subtle,
-  });
-  return { module, webcrypto };
+/**
+ * Wraps `compute` to support both calling styles. If the last argument is a callback, the result
+ * is passed to it. Otherwise the result is returned.
+ */
+function syncOrCallback(simProcess: SimProcess, compute: (...args: never[]) => unknown): Compute {
+  return (...args) => {
+    const done = args.at(-1);
+    if (typeof done !== 'function') {
+      return Reflect.apply(compute, undefined, args);
+    }
+    simProcess.runWithCallback(() => Reflect.apply(compute, undefined, args.slice(0, -1)), done as NodeCallback);
+    return undefined;
+  };
 }
 
 /** Builds a version 4 UUID from 16 random bytes. */
 function formatUuid(bytes: Buffer): string {
-  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
-  bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
+  // Set the bits for the version and for the variant.
+  bytes[6] = (bytes[6]! & 0x0f) | 0x40;
+  bytes[8] = (bytes[8]! & 0x3f) | 0x80;
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }

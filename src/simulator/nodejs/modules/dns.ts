@@ -39,26 +39,43 @@ const unsupportedQueries = {
 
 /** A version of `node:dns` that resolves only the simulation's host names. */
 export function createDnsModule(simProcess: SimProcess): ModuleExports {
-  const find = (name: string): string | undefined => {
-    if (name === 'localhost' || name === '') {
-      return '127.0.0.1';
-    }
-    const address = isIP(name) === 0 ? simProcess.addresses.addressOf(name) : name;
-    if (address === undefined) {
-      simProcess.machine.warn?.(unknownHostWarning(name));
-    }
-    return address;
-  };
+  const { lookup, lookupPromise } = createLookup(simProcess);
+  const queries = createQueries(simProcess);
+  const promises = Object.fromEntries(Object.entries(queries).map(([name, query]) => [name, promisify(query)]));
+  const servers = { setServers: () => undefined, getServers: () => [] };
+  return overrideModule(dns, {
+    ...queries,
+    ...servers,
+    lookup,
+    Resolver: createResolverClass(queries),
+    promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: createResolverClass(promises) },
+  });
+}
 
+/** Returns undefined, and adds a warning to the run, if the simulation has no such host. */
+function findAddress({ addresses, machine }: SimProcess, name: string): string | undefined {
+  if (name === 'localhost' || name === '') {
+    return '127.0.0.1';
+  }
+  const address = isIP(name) === 0 ? addresses.addressOf(name) : name;
+  if (address === undefined) {
+    machine.warn?.(unknownHostWarning(name));
+  }
+  return address;
+}
+
+/** Creates `lookup(name, [options], callback)`, which sockets use too, and its promise variant. */
+function createLookup(simProcess: SimProcess) {
   function lookup(name: string, ...rest: readonly unknown[]): object {
     // If the callback is missing, call Node's `lookup` so that it throws the usual error.
     if (typeof rest.at(-1) !== 'function') {
       dns.lookup(name, undefined as never);
     }
     const done = AsyncResource.bind(rest.at(-1) as Done);
-    const { all = false } = (typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {}) as LookupOptions;
+    const options: LookupOptions = typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {};
+    const { all = false } = options;
     simProcess.schedule(isIP(name) === 0 ? queryLatencyMs : 0, () => {
-      const address = find(name);
+      const address = findAddress(simProcess, name);
       if (address === undefined) {
         simProcess.print(`Not simulated: unknown host ${name}\n`);
         done(systemError('ENOTFOUND', 'getaddrinfo', { hostname: name }));
@@ -82,12 +99,16 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
       });
     });
   Object.defineProperty(lookup, promisify.custom, { value: lookupPromise });
+  return { lookup, lookupPromise };
+}
 
+/** Creates the functions that would ask a name server, such as `resolve4`, keyed by name. */
+function createQueries(simProcess: SimProcess) {
   const resolve4 = (name: string, ...rest: readonly unknown[]): void => {
     const done = AsyncResource.bind(rest.at(-1) as Done);
     const withTtl = (rest[0] as { readonly ttl?: boolean }).ttl === true;
     simProcess.schedule(queryLatencyMs, () => {
-      const address = find(name);
+      const address = findAddress(simProcess, name);
       if (address === undefined) {
         done(systemError('ENOTFOUND', 'queryA', { hostname: name }));
       } else {
@@ -111,16 +132,7 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
   const noDataQueries = Object.fromEntries(
     Object.entries(unsupportedQueries).map(([name, call]) => [name, noDataQuery(call)]),
   );
-  const calls = { resolve4, resolve, ...noDataQueries };
-  const promises = Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, promisify(call)]));
-  const servers = { setServers: () => undefined, getServers: () => [] };
-  return overrideModule(dns, {
-    ...calls,
-    ...servers,
-    lookup,
-    Resolver: createResolverClass(calls),
-    promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: createResolverClass(promises) },
-  });
+  return { resolve4, resolve, ...noDataQueries };
 }
 
 function createResolverClass(calls: object): new () => object {

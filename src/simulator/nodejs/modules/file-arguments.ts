@@ -53,9 +53,12 @@ export function toOpenFlags(flags: string | number, mode: Mode): OpenFlags {
   };
 }
 
+/** Each may be followed by `+`. */
+const validFlags = ['r', 'rs', 'sr', 'w', 'wx', 'xw', 'a', 'ax', 'xa', 'as', 'sa'];
+
 /** Converts flags such as `wx` or `r+` to the bits of `open(2)`. */
 function parseFlags(text: string): number {
-  if (!/^(rs?|sr|wx?|xw|a[xs]?|[xs]a)\+?$/.test(text)) {
+  if (!validFlags.includes(String(text).replace(/\+$/, ''))) {
     throw argumentError('ERR_INVALID_ARG_VALUE', `The argument 'flags' is invalid. Received '${text}'`);
   }
 

@@ -3,6 +3,9 @@
 //
 // As in Node, a function may take several system calls, and a crash can come between any two. For
 // example, `writeFile` opens and truncates, writes, and closes, so a kill can leave an empty file.
+//
+// Each call has two names. In `paths.syscall('unlink', 'remove', path)`, the first is the one in
+// Node's error messages, and the second is the method of the simulated file system.
 
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -238,7 +241,8 @@ function statOperation(paths: PathResolver, call: 'stat' | 'lstat' | 'fstat') {
         call === 'fstat' ? syscall({ call }, 'status', validateFd(file)) : paths.syscall(call, 'status', file);
       return toStats(yield* status, { isBigInt: options?.bigint === true });
     } catch (error) {
-      if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(errorCode(error) ?? '')) {
+      const isMissing = errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR';
+      if (options?.throwIfNoEntry === false && isMissing) {
         return undefined;
       }
       throw error;
@@ -272,33 +276,38 @@ function* mkdir(
   options?: Options<{ recursive: boolean; mode: Mode }> | Mode,
 ): FileSteps<string | undefined> {
   const { path, absolutePath } = paths.resolve(pathArg);
-  const { recursive = false, mode = 0o777 } = typeof options === 'object' ? (options ?? {}) : { mode: options };
-  const makeOne = (dir: string) => syscall({ call: 'mkdir', path }, 'makeDirectory', dir, parseMode(mode) & ~umask);
-  if (!recursive) {
-    yield* makeOne(absolutePath);
-    return undefined;
+  const settings: Options<{ recursive: boolean; mode: Mode | undefined }> =
+    typeof options === 'object' ? options : { mode: options };
+  const { recursive = false, mode = 0o777 } = settings ?? {};
+  const request = { path, mode: parseMode(mode) & ~umask };
+  if (recursive) {
+    return yield* makeWithParents(absolutePath, request);
   }
+  yield* syscall({ call: 'mkdir', path }, 'makeDirectory', absolutePath, request.mode);
+  return undefined;
+}
 
-  /** Returns the first directory that it had to create, if any. */
-  const makeRecursive = function* (dir: string): FileSteps<string | undefined> {
-    try {
-      yield* makeOne(dir);
-      return dir;
-    } catch (error) {
-      if (errorCode(error) === 'ENOENT' && dirname(dir) !== dir) {
-        const firstParent = yield* makeRecursive(dirname(dir));
-        const created = yield* makeRecursive(dir);
-        return firstParent ?? (created && dir);
-      }
-      const exists =
-        errorCode(error) === 'EEXIST' && (yield* syscall({ call: 'mkdir', path }, 'status', dir)).isDirectory;
-      if (!exists) {
-        throw error;
-      }
+/** Returns the first directory that it had to create, if any. Errors name `request.path`. */
+function* makeWithParents(
+  directory: string,
+  request: { readonly path: string; readonly mode: number },
+): FileSteps<string | undefined> {
+  const context = { call: 'mkdir', path: request.path };
+  try {
+    yield* syscall(context, 'makeDirectory', directory, request.mode);
+    return directory;
+  } catch (error) {
+    const parent = dirname(directory);
+    if (errorCode(error) === 'ENOENT' && parent !== directory) {
+      const firstParent = yield* makeWithParents(parent, request);
+      const isCreated = (yield* makeWithParents(directory, request)) !== undefined;
+      return firstParent ?? (isCreated ? directory : undefined);
+    }
+    if (errorCode(error) === 'EEXIST' && (yield* syscall(context, 'status', directory)).isDirectory) {
       return undefined;
     }
-  };
-  return yield* makeRecursive(absolutePath);
+    throw error;
+  }
 }
 
 function* mkdtemp(
@@ -332,7 +341,8 @@ function* readdir(
   pathArg: unknown,
   options?: Options<{ encoding: string; withFileTypes: boolean; recursive: boolean }> | string,
 ): FileSteps<readonly unknown[]> {
-  const { withFileTypes = false, recursive = false, encoding } = typeof options === 'object' ? (options ?? {}) : {};
+  const settings: Exclude<typeof options, string> = typeof options === 'string' ? { encoding: options } : options;
+  const { withFileTypes = false, recursive = false, encoding } = settings ?? {};
   const { path } = paths.resolve(pathArg);
 
   const entries: unknown[] = [];
@@ -348,7 +358,7 @@ function* readdir(
     }
   }
 
-  const wantsBytes = (typeof options === 'string' ? options : encoding) === 'buffer';
+  const wantsBytes = encoding === 'buffer';
   return wantsBytes && !withFileTypes ? entries.map((name) => Buffer.from(name as string)) : entries;
 }
 

@@ -1,3 +1,7 @@
+// Assembles `node:fs` and `node:fs/promises`. Each function exists once, in file-operations.ts, as
+// a generator that yields system calls. `runStepsSync` and `runStepsAsync` perform those calls on
+// the simulated disk, and the rest of this file wraps the two in Node's calling conventions.
+
 import { AsyncResource } from 'node:async_hooks';
 import fs from 'node:fs';
 import { promisify } from 'node:util';
@@ -18,6 +22,9 @@ import { type FileSteps, PathResolver, type Syscall } from './file-syscalls.ts';
  * time.
  */
 const stdioLatencyMs = 0.02;
+
+/** The functions that report their buffer along with the number of bytes. */
+const bufferFunctions = ['read', 'write', 'readv', 'writev'];
 
 /** The `node:fs` classes and functions that perform no I/O. */
 const pureExports = new Set(['Stats', 'Dirent', 'Dir', '_toUnixTimestamp']);
@@ -82,9 +89,9 @@ function addOperations({ operations, overrides, promises, runSync, runAsync, per
   for (const [name, operation] of Object.entries(operations) as [string, Operation][]) {
     overrides[`${name}Sync`] = toSyncApi(runSync, operation);
     overrides[name] = toCallbackApi(runAsync, operation, (value, args) => {
-      // The callbacks for `fs.read`, `fs.write` and similar functions also receive the buffer.
-      if (/^(read|write)v?$/.test(name)) {
-        return [value ?? 0, args[1]];
+      if (bufferFunctions.includes(name)) {
+        const [_fd, buffer] = args;
+        return [value ?? 0, buffer];
       }
       return value === undefined ? [] : [value];
     });
@@ -107,7 +114,7 @@ function addOperations({ operations, overrides, promises, runSync, runAsync, per
  * `{ bytesRead, buffer }`.
  */
 function addPromisifiedIo({ overrides, perform }: FsDraft): void {
-  for (const name of ['read', 'write', 'readv', 'writev']) {
+  for (const name of bufferFunctions) {
     const count = name.startsWith('read') ? 'bytesRead' : 'bytesWritten';
     const data = name.endsWith('v') ? 'buffers' : 'buffer';
     setCustomPromisify(overrides[name], async (fd, buffer, ...args) => ({
@@ -340,9 +347,13 @@ function toCallbackApi(
     }
     const callback = AsyncResource.bind(done as NodeCallback);
     const operationArgs = args.slice(0, -1);
-    runAsync(operation(...operationArgs), (error, value) =>
-      callback(error, ...(error === null ? toCallbackArgs(value, operationArgs) : [])),
-    );
+    runAsync(operation(...operationArgs), (error, value) => {
+      if (error === null) {
+        callback(null, ...toCallbackArgs(value, operationArgs));
+      } else {
+        callback(error);
+      }
+    });
   };
 }
 
@@ -362,13 +373,15 @@ function wrapStreamClass(real: object, files: ModuleExports): new (...args: read
     if (!(handle instanceof SimFileHandle)) {
       return [path, { fs: files, ...streamOptions }];
     }
+    // Node does not recognize a simulated handle. Give it the descriptor, but close the handle.
     const close = (_fd: number, done: NodeCallback): void => {
       handle.close().then(
         () => done(null),
         (error: unknown) => done(error),
       );
     };
-    return [path, { ...streamOptions, fd: handle.fd, fs: Object.create(files, { close: { value: close } }) }];
+    const filesOfHandle = Object.create(files, { close: { value: close } });
+    return [path, { ...streamOptions, fd: handle.fd, fs: filesOfHandle }];
   };
   return new Proxy(real, {
     apply: (target, self, args) => Reflect.apply(target as AnyFunction, self, withFsOption(args)),

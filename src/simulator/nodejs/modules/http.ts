@@ -167,16 +167,18 @@ export function createHttpServerClass(
  * listener.
  */
 class SimIncomingMessage extends http.IncomingMessage {
-  #isFirst = true;
+  /** False from a chunk of the body until the next tick. */
+  #canPushNow = true;
 
   override push(chunk: unknown, encoding?: BufferEncoding): boolean {
-    if (!this.#isFirst) {
+    if (!this.#canPushNow) {
       nextTick(() => super.push(chunk, encoding));
       return true;
     }
-    this.#isFirst = chunk === null;
+    // Null is the end of the body, after which there is nothing to hold back.
+    this.#canPushNow = chunk === null;
     nextTick(() => {
-      this.#isFirst = true;
+      this.#canPushNow = true;
     });
     return super.push(chunk, encoding);
   }
@@ -207,10 +209,13 @@ export function withHttpClients(
   const request = (...args: readonly unknown[]): ClientRequest => {
     const [first, second] = args;
     const done = findListener<(response: IncomingMessage) => void>(args);
-    const started =
-      typeof first === 'string' || first instanceof URL
-        ? realRequest(first, withAgent(typeof second === 'object' && second !== null ? second : {}), done)
-        : realRequest(withAgent((first ?? {}) as RequestOptions), done);
+    let started: ClientRequest;
+    if (typeof first === 'string' || first instanceof URL) {
+      const options = typeof second === 'object' && second !== null ? second : {};
+      started = realRequest(first, withAgent(options), done);
+    } else {
+      started = realRequest(withAgent((first ?? {}) as RequestOptions), done);
+    }
     callSites?.announce(`${started.method} ${started.path}`);
     return started;
   };
@@ -220,6 +225,7 @@ export function withHttpClients(
     request,
     get,
     Agent: makeCallable(Agent),
+    // The same settings as Node's global agent.
     globalAgent: new Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 }),
   });
 }
@@ -243,9 +249,10 @@ function createResponseClass(wallMs: () => number): object {
       const date = new Date(wallMs()).toUTCString();
       if (!hasHeaders) {
         this.setHeader('Date', date);
+        return Reflect.apply(writeHead, this, args) as this;
       }
       const datedHeaders = Array.isArray(headers) ? [...headers, 'Date', date] : { ...(headers as object), Date: date };
-      return Reflect.apply(writeHead, this, hasHeaders ? [...args.slice(0, -1), datedHeaders] : args) as this;
+      return Reflect.apply(writeHead, this, [...args.slice(0, -1), datedHeaders]) as this;
     }
   }
 

@@ -131,6 +131,7 @@ function connect(context: Http2Context, authority: string | URL, args: readonly 
 
 function openSocket({ net, tls }: Http2Context, url: URL, options: Partial<ClientOptions>): Socket {
   const isSecure = (url.protocol || options.protocol) !== 'http:';
+  // A URL has brackets around an IPv6 address.
   const host = url.hostname.replace(/^\[|\]$/g, '') || 'localhost';
   const address = { host, port: Number(url.port || (isSecure ? 443 : 80)) };
   if (!isSecure) {
@@ -144,7 +145,8 @@ function openSocket({ net, tls }: Http2Context, url: URL, options: Partial<Clien
 function patchSession({ simProcess, timers }: Http2Context, session: Http2Session, transport: SimSocket | null): void {
   // `session.socket` is only a proxy. To get the actual socket, make a no-op call to
   // `setMaxListeners`, which returns the socket that it ran on.
-  attachTransport(session.socket.setMaxListeners(session.socket.getMaxListeners()), transport, timers);
+  const socket = session.socket.setMaxListeners(session.socket.getMaxListeners());
+  attachTransport(socket, transport, timers);
   useIdleTimer(session, transport, timers);
   patchRoundTripTime(simProcess, session, 'ping');
   patchRoundTripTime(simProcess, session, 'settings');
@@ -165,6 +167,7 @@ function patchRoundTripTime(simProcess: SimProcess, session: Http2Session, name:
     const sentNs = clock.nowNs();
     const onAck: AnyFunction = (...outcome) => {
       const elapsedMs = (clock.nowNs() - sentNs) / 1e6;
+      // The duration is the only number, but `ping` and `settings` pass it in different positions.
       done(...outcome.map((value) => (typeof value === 'number' ? elapsedMs : value)));
     };
     return Reflect.apply(real, session, [...args.slice(0, -1), onAck]);
@@ -248,6 +251,8 @@ function emitResponseBeforeData(stream: ClientHttp2Stream): void {
       return Reflect.apply(emit, stream, [name, ...eventArgs]);
     }
 
+    // The response has come. Emit the data that was held, and put back the rest if the reader
+    // pauses.
     stream.emit = emit;
     const hadListeners = Reflect.apply(emit, stream, [name, ...eventArgs]);
     while (bufferedData.length > 0 && !stream.isPaused()) {

@@ -160,26 +160,20 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     }
 
     const scope = path || isLoopback(address) ? 'local' : 'everywhere';
-    const accept = (handle: KernelSocket): void => {
-      // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was
-      // called is visible in the `connection` listener, but not in the socket's later events. So
-      // create the socket outside that context, and emit `connection` inside it.
-      const socket = simProcess.asyncResource.runInAsyncScope(() =>
-        this.#host.createSocket(connectionOptionsOf(this.#options)),
-      );
-      this.#asyncResource.runInAsyncScope(() => this.#accept(handle, socket));
-    };
-    const outcome = simProcess.machine.sockets.listen(requestedPort, accept, scope);
+    const outcome = simProcess.machine.sockets.listen(requestedPort, (handle) => this.#onConnection(handle), scope);
     if (!outcome.ok) {
       this.#emitError(systemError('EADDRINUSE', 'listen', { address, port: requestedPort }));
       return;
     }
 
-    const errorCode = path ? unixSockets.add(path, outcome.value.port) : null;
-    if (errorCode !== null) {
-      outcome.value.close();
-      this.#emitError(systemError(errorCode, 'listen', { address: path ?? '' }));
-      return;
+    // A Unix socket is simulated by a local port, to which its path refers.
+    if (path) {
+      const errorCode = unixSockets.add(path, outcome.value.port);
+      if (errorCode !== null) {
+        outcome.value.close();
+        this.#emitError(systemError(errorCode, 'listen', { address: path }));
+        return;
+      }
     }
 
     this.#listener = outcome.value;
@@ -198,6 +192,17 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   #emitError(error: Error): void {
     this.#isStarting = false;
     nextTick(() => this.emit('error', error));
+  }
+
+  /**
+   * Reproduces Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was
+   * called is visible in the `connection` listener, but not in the socket's later events. So the
+   * socket is created outside that context, and `connection` is emitted inside it.
+   */
+  #onConnection(handle: KernelSocket): void {
+    const createSocket = (): SimSocket => this.#host.createSocket(connectionOptionsOf(this.#options));
+    const socket = this.#host.simProcess.asyncResource.runInAsyncScope(createSocket);
+    this.#asyncResource.runInAsyncScope(() => this.#accept(handle, socket));
   }
 
   #accept(handle: KernelSocket, socket: SimSocket): void {

@@ -71,7 +71,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   #flushedBytes = 0;
   readonly #decoders: { [direction in TracedMessage['what']]?: TrafficDecoder } = {};
   /** The virtual time at which data last arrived, in nanoseconds. */
-  #receivedNs = -1;
+  #receivedNs: number | null = null;
   readonly #idleTimer: IdleTimer;
   /**
    * The pending write's callback. Called once the simulated kernel has accepted all of the data.
@@ -222,13 +222,14 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.#refreshTimers();
     this.#asyncResource = new AsyncResource('TCPWRAP');
     this.#isUnix = Boolean(options.path);
-    const peer = options.path || `${options.host || 'localhost'}:${options.port}`;
+    const hostName = options.host || 'localhost';
+    const peer = options.path || `${hostName}:${options.port}`;
     this.#description = this.#host.simProcess.callSites?.describeConnection(peer);
 
     if (options.path) {
       this.#connectToPath(options.path);
     } else {
-      this.#connectToHost(options.host || 'localhost', Number(options.port), options.lookup ?? this.#host.lookup);
+      this.#connectToHost(hostName, Number(options.port), options.lookup ?? this.#host.lookup);
     }
     return this;
   }
@@ -238,20 +239,20 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (typeof portOrErrorCode === 'string') {
       this.#fail(portOrErrorCode, 'connect', { address: path });
     } else {
-      nextTick(() => this.#connectTo('127.0.0.1', portOrErrorCode));
+      nextTick(() => this.#connectToAddress('127.0.0.1', portOrErrorCode));
     }
   }
 
   #connectToHost(name: string, port: number, lookup: Lookup): void {
     if (isIP(name) !== 0) {
-      nextTick(() => this.#connectTo(name, port));
+      nextTick(() => this.#connectToAddress(name, port));
       return;
     }
 
     lookup(name, { all: false }, (error, resolved, family) => {
       // A program's own `lookup` may return a list even so.
-      const [first] = Array.isArray(resolved) ? resolved : [];
-      const address = (first as AddressInfo | undefined)?.address ?? (resolved as string);
+      const firstOfList = Array.isArray(resolved) ? (resolved[0] as AddressInfo | undefined) : undefined;
+      const address = firstOfList?.address ?? (resolved as string);
       this.emit('lookup', error, address, family, name);
       if (!this.connecting) {
         return;
@@ -259,7 +260,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       if (error) {
         nextTick(() => this.destroy(error));
       } else {
-        this.#connectTo(address, port);
+        this.#connectToAddress(address, port);
       }
     });
   }
@@ -345,7 +346,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   override _destroy(error: Error | null, done: Done): void {
     if (error) {
-      this.#markCurrent();
+      this.#nameInCrashReports();
     }
     this.connecting = false;
     this.#isOpen = false;
@@ -362,12 +363,14 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     );
   }
 
+  /** Runs the handler of an event in the socket's `AsyncLocalStorage` context. */
   #runInScope(action: () => void): void {
-    this.#markCurrent();
+    this.#nameInCrashReports();
     this.#asyncResource.runInAsyncScope(action);
   }
 
-  #markCurrent(): void {
+  /** Makes a crash in this turn of the event loop mention this connection. */
+  #nameInCrashReports(): void {
     const { callSites } = this.#host.simProcess;
     if (callSites !== null) {
       callSites.connection = this.#description;
@@ -380,6 +383,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
    */
   #reinitialize(): void {
     const isFlowing = this.readableFlowing === true;
+    // Undo `#rejectWritesAfterEnd`.
     Reflect.deleteProperty(this, 'write');
     const construct = Duplex as unknown as (this: Duplex, options: object) => void;
     construct.call(this, toDuplexOptions(this.#options));
@@ -394,7 +398,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     nextTick(() => this.destroy(systemError(code, syscall, details)));
   }
 
-  #connectTo(address: string, port: number): void {
+  #connectToAddress(address: string, port: number): void {
     if (!this.connecting) {
       return;
     }
@@ -416,15 +420,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return {
       opened: () => this.#runInScope(() => this.#onOpen()),
       received: (bytes) => this.#runInScope(() => this.#onData(bytes)),
-      ended: () => {
-        const end = (): void => this.#runInScope(() => this.#onEnd());
-        // As in Node, report the end of the stream in a later event loop turn than the last data.
-        if (this.#receivedNs === this.#host.simProcess.machine.clock.nowNs()) {
-          this.#host.simProcess.scheduleInPhase('sockets', end);
-        } else {
-          end();
-        }
-      },
+      ended: () => this.#reportEnd(),
       drained: () => this.#takeDrainCallback()?.(),
       failed: (error) => this.#runInScope(() => this.#onError(error, requestedAddress)),
     };
@@ -487,6 +483,17 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     }
   }
 
+  /** As in Node, reports the end of the stream in a later event loop turn than the last data. */
+  #reportEnd(): void {
+    const { simProcess } = this.#host;
+    const report = (): void => this.#runInScope(() => this.#onEnd());
+    if (this.#receivedNs === simProcess.machine.clock.nowNs()) {
+      simProcess.scheduleInPhase('sockets', report);
+    } else {
+      report();
+    }
+  }
+
   #onEnd(): void {
     if (this.destroyed) {
       return;
@@ -497,6 +504,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.#host.simProcess.unrefHandle(this);
   }
 
+  /** Implements the option `onread`, by which a program receives data in its own buffer. */
   #readInto(bytes: Uint8Array, { buffer, callback }: OnReadOptions): void {
     for (let offset = 0; offset < bytes.length; ) {
       const target = typeof buffer === 'function' ? buffer() : buffer;
@@ -527,6 +535,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return callback;
   }
 
+  /** Calls `action` as soon as the socket is open, or `onError` if it will not be. */
   #whenOpen(onError: Done, action: (handle: KernelSocket) => void): void {
     if (!this.connecting) {
       if (this.#isOpen && this.#handle !== null) {

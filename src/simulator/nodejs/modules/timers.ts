@@ -226,6 +226,45 @@ class Immediate {
   }
 }
 
+/**
+ * The pending `setImmediate` callbacks. Each runs as a separate event, so that `process.nextTick`
+ * callbacks and promise continuations run between them.
+ */
+class ImmediateQueue {
+  readonly #process: SimProcess;
+  #thisTurn: Immediate[] = [];
+  #nextTurn: Immediate[] = [];
+
+  constructor(process: SimProcess) {
+    this.#process = process;
+  }
+
+  add(immediate: Immediate): void {
+    const wasEmpty = this.#thisTurn.length === 0 && this.#nextTurn.length === 0;
+    this.#nextTurn.push(immediate);
+    if (wasEmpty) {
+      this.#process.scheduleInPhase('immediates', this.#runNext);
+    }
+  }
+
+  readonly #runNext = (): void => {
+    this.#process.phase = 'immediates';
+    if (this.#thisTurn.length === 0) {
+      this.#thisTurn = this.#nextTurn;
+      this.#nextTurn = [];
+    }
+    const immediate = this.#thisTurn.shift();
+
+    // Schedule the next one first, because this one may throw.
+    if (this.#thisTurn.length > 0) {
+      this.#process.schedule(0, this.#runNext);
+    } else if (this.#nextTurn.length > 0) {
+      this.#process.scheduleInPhase('immediates', this.#runNext);
+    }
+    immediate?.run();
+  };
+}
+
 /** Throws Node's own error if the callback is not a function. */
 function validateCallback(callback: unknown): void {
   if (typeof callback !== 'function') {
@@ -252,34 +291,11 @@ export function createTimersModule(process: SimProcess): SimTimers {
     }
   };
 
-  /**
-   * The `setImmediate` callbacks still pending in this turn of the event loop. Each runs as a
-   * separate event, so that `process.nextTick` callbacks and promise continuations run between
-   * them.
-   */
-  let currentBatch: Immediate[] = [];
-  let nextBatch: Immediate[] = [];
-  const runNext = (): void => {
-    process.phase = 'immediates';
-    if (currentBatch.length === 0) {
-      currentBatch = nextBatch;
-      nextBatch = [];
-    }
-    const immediate = currentBatch.shift();
-    if (currentBatch.length > 0) {
-      process.schedule(0, runNext);
-    } else if (nextBatch.length > 0) {
-      process.scheduleInPhase('immediates', runNext);
-    }
-    immediate?.run();
-  };
+  const immediates = new ImmediateQueue(process);
   const setImmediate = (callback: TimerCallback, ...args: unknown[]): Immediate => {
     validateCallback(callback);
     const immediate = new Immediate(callback, args);
-    nextBatch.push(immediate);
-    if (nextBatch.length === 1 && currentBatch.length === 0) {
-      process.scheduleInPhase('immediates', runNext);
-    }
+    immediates.add(immediate);
     return immediate;
   };
   const clearImmediate = (handle: unknown): void => {
@@ -310,32 +326,10 @@ interface TimerOptions {
 function createPromiseTimers(
   timers: Pick<SimTimers, 'setTimeout' | 'clearTimeout' | 'setImmediate' | 'clearImmediate'>,
 ) {
-  const wait = <Value, Handle>(
-    start: (fire: () => void) => Handle,
-    stop: (handle: Handle) => void,
-    value: Value,
-    { signal }: TimerOptions = {},
-  ): Promise<Value> =>
-    new Promise((resolve, reject) => {
-      const abort = (): void => {
-        stop(handle);
-        reject(abortError(signal));
-      };
-      if (signal?.aborted === true) {
-        reject(abortError(signal));
-        return;
-      }
-      const handle = start(() => {
-        signal?.removeEventListener('abort', abort);
-        resolve(value);
-      });
-      signal?.addEventListener('abort', abort, { once: true });
-    });
-
   const setTimeout = <Value>(delayMs?: number, value?: Value, options?: TimerOptions) =>
-    wait((fire) => timers.setTimeout(fire, delayMs), timers.clearTimeout, value, options);
+    waitForTimer((fire) => timers.setTimeout(fire, delayMs), timers.clearTimeout, value, options);
   const setImmediate = <Value>(value?: Value, options?: TimerOptions) =>
-    wait((fire) => timers.setImmediate(fire), timers.clearImmediate, value, options);
+    waitForTimer((fire) => timers.setImmediate(fire), timers.clearImmediate, value, options);
   return {
     setTimeout,
     setImmediate,
@@ -349,6 +343,31 @@ function createPromiseTimers(
       yield: () => setImmediate(),
     },
   };
+}
+
+/** Starts a timer, and resolves to `value` when it fires. An abort stops it, and rejects. */
+function waitForTimer<Value, Handle>(
+  start: (fire: () => void) => Handle,
+  stop: (handle: Handle) => void,
+  value: Value,
+  { signal }: TimerOptions = {},
+): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    if (signal?.aborted === true) {
+      reject(abortError(signal));
+      return;
+    }
+
+    const abort = (): void => {
+      stop(handle);
+      reject(abortError(signal));
+    };
+    const handle = start(() => {
+      signal?.removeEventListener('abort', abort);
+      resolve(value);
+    });
+    signal?.addEventListener('abort', abort, { once: true });
+  });
 }
 
 function abortError(signal: AbortSignal | undefined): Error {

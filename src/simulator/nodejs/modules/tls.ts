@@ -1,3 +1,7 @@
+// `node:tls` and `node:https`. Node's own code encrypts, over a simulated socket that this file
+// calls the transport. What is added here is what Node does only for real sockets or in real time:
+// connecting, the events of connecting, and timeouts.
+
 import type http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
@@ -77,15 +81,7 @@ export function createTlsModule(
       socket.setTimeout(timeout);
     }
 
-    // Node does not track the connection progress of a simulated socket, so do it here.
-    // `connecting` stays true until the underlying socket has connected.
-    Object.assign(socket, { connecting: true });
-    transport.on('lookup', (...result) => socket.emit('lookup', ...result));
-    transport.once('connect', () => {
-      Object.assign(socket, { connecting: false });
-      socket.emit('connect');
-      socket.emit('ready');
-    });
+    forwardConnectEvents(transport, socket);
     return socket;
   };
 
@@ -114,20 +110,39 @@ export function createTlsModule(
     connect,
     Server: makeCallable(Server),
     createServer: (...args: readonly unknown[]) => new Server(...args),
-    TLSSocket: new Proxy(tls.TLSSocket, {
-      construct: (target, args, newTarget) => {
-        const [transport] = args as [Socket?];
-        if (transport === undefined) {
-          throw new NotSimulatedError('a new tls.TLSSocket without a socket');
-        }
-        simProcess.enableExtraTurns();
-        const socket = Reflect.construct(target, args, newTarget) as TLSSocket;
-        register(socket, getTransport(transport));
-        return socket;
-      },
-    }),
+    TLSSocket: createTlsSocketClass(simProcess, register),
   });
   return { module, connect, connectWith, serverClass };
+}
+
+/**
+ * Node does not track the connection progress of a simulated socket, so do it here. `connecting`
+ * stays true until the underlying socket has connected.
+ */
+function forwardConnectEvents(transport: SimSocket, socket: TLSSocket): void {
+  Object.assign(socket, { connecting: true });
+  transport.on('lookup', (...result) => socket.emit('lookup', ...result));
+  transport.once('connect', () => {
+    Object.assign(socket, { connecting: false });
+    socket.emit('connect');
+    socket.emit('ready');
+  });
+}
+
+/** The class `TLSSocket`, for programs that put TLS on top of an existing socket themselves. */
+function createTlsSocketClass(simProcess: SimProcess, register: TlsServerDeps['register']): typeof tls.TLSSocket {
+  return new Proxy(tls.TLSSocket, {
+    construct: (target, args, newTarget) => {
+      const [transport] = args as [Socket?];
+      if (transport === undefined) {
+        throw new NotSimulatedError('a new tls.TLSSocket without a socket');
+      }
+      simProcess.enableExtraTurns();
+      const socket = Reflect.construct(target, args, newTarget) as TLSSocket;
+      register(socket, getTransport(transport));
+      return socket;
+    },
+  });
 }
 
 interface TlsServerDeps {

@@ -16,8 +16,24 @@ import type { NativeFunction, ProgramModules } from './types.ts';
  * Well-known add-ons that use the disk, the network or other processes. They have no fallback in
  * JavaScript, and cannot be allowed.
  */
-const ioAddOns =
-  /sqlite|libsql|duckdb|rocksdb|prisma|kafka|^(leveldown|classic-level|@lmdb\/lmdb|libpq|oracledb|couchbase|zeromq|grpc|uWebSockets\.js|node-pty|fs-ext|@parcel\/watcher|@temporalio\/core-bridge)$/;
+const ioAddOns = {
+  nameParts: ['sqlite', 'libsql', 'duckdb', 'rocksdb', 'prisma', 'kafka'],
+  names: [
+    'leveldown',
+    'classic-level',
+    '@lmdb/lmdb',
+    'libpq',
+    'oracledb',
+    'couchbase',
+    'zeromq',
+    'grpc',
+    'uWebSockets.js',
+    'node-pty',
+    'fs-ext',
+    '@parcel/watcher',
+    '@temporalio/core-bridge',
+  ],
+};
 
 /**
  * How much real time a call may take. An add-on that takes longer is probably waiting for an event.
@@ -46,7 +62,7 @@ export function loadAddOn(
   if (name === 'sharp' || name === '@img/sharp') {
     return redirectSharpFiles(inVirtualTime(load()), modules.require('node:fs') as typeof fs);
   }
-  if (ioAddOns.test(name)) {
+  if (ioAddOns.names.includes(name) || ioAddOns.nameParts.some((part) => name.includes(part))) {
     return refuse(subject);
   }
   if (allowed.includes(name)) {
@@ -83,6 +99,7 @@ class AddOnWrapper {
     this.#subject = subject;
   }
 
+  /** Copies functions and plain objects, with all that they contain. Other values are shared. */
   wrap(real: unknown): unknown {
     const isFunction = typeof real === 'function';
     if (!isFunction && (!real || Object.getPrototypeOf(real) !== Object.prototype)) {
@@ -127,7 +144,9 @@ class AddOnWrapper {
         continue;
       }
       for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-        if (name === 'constructor' || typeof value !== 'function' || Reflect.get(object, name) !== value) {
+        const isMethod = name !== 'constructor' && typeof value === 'function';
+        // Also skip a method that a subclass overrides, or that is wrapped already.
+        if (!isMethod || Reflect.get(object, name) !== value) {
           continue;
         }
         Reflect.defineProperty(object, name, { value: this.wrap(value), writable: true, configurable: true });
@@ -150,29 +169,34 @@ class AddOnWrapper {
 
   /**
    * The add-on may call `callback` during the call, or else once later. Any further call is an
-   * event in real time, which ends the run. `onCall` is the handler for the current one of these
-   * stages.
+   * event in real time, which ends the run.
    */
   #callWithCallback(real: NativeFunction, args: readonly unknown[], callback: NativeFunction): unknown {
+    let stage: 'calling' | 'waiting' | 'over' = 'calling';
     let isSynchronous = false;
-    let onCall: NativeFunction = (...values) => {
-      isSynchronous = true;
-      return callback(...values);
-    };
-    const result = real(...args, (...values: readonly unknown[]) => onCall(...values));
+    let resolveOutcome: (values: readonly unknown[]) => void;
+    const outcome = new Promise<readonly unknown[]>((resolve) => {
+      resolveOutcome = resolve;
+    });
 
-    const refuseEvent = (): void => this.#refuse('an event');
-    onCall = refuseEvent;
+    const result = real(...args, (...values: readonly unknown[]): unknown => {
+      switch (stage) {
+        case 'calling':
+          isSynchronous = true;
+          return callback(...values);
+        case 'waiting':
+          stage = 'over';
+          return resolveOutcome(values);
+        case 'over':
+          return this.#endRunBecauseOf('an event');
+      }
+    });
     if (isSynchronous || result instanceof Promise) {
+      stage = 'over';
       return result;
     }
 
-    const outcome = new Promise<readonly unknown[]>((resolve) => {
-      onCall = (...values) => {
-        onCall = refuseEvent;
-        resolve(values);
-      };
-    });
+    stage = 'waiting';
     const done = AsyncResource.bind(callback);
     // In a tick, an error of the callback is an uncaught exception instead of a rejection.
     void this.#waitFor(outcome).then((values) => process.nextTick(done, ...values));
@@ -182,19 +206,20 @@ class AddOnWrapper {
   #waitFor<Value>(work: Promise<Value>): Promise<Value> {
     // The work may fail while earlier tasks are still awaited.
     work.catch(() => undefined);
-    return this.#process.runInThreadPool(
-      () =>
-        new Promise((resolve, reject) => {
-          const timer = setTimeout(() => {
-            this.#refuse(`a call of over ${callTimeoutMs / 1000} s`);
-            reject(new Error('timed out'));
-          }, callTimeoutMs);
-          void work.finally(() => clearTimeout(timer)).then(resolve, reject);
-        }),
-    );
+    return this.#process.runInThreadPool(() => this.#withRealTimeout(work));
   }
 
-  #refuse(what: string): void {
+  #withRealTimeout<Value>(work: Promise<Value>): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        this.#endRunBecauseOf(`a call of over ${callTimeoutMs / 1000} s`);
+        reject(new Error('timed out'));
+      }, callTimeoutMs);
+      void work.finally(() => clearTimeout(timer)).then(resolve, reject);
+    });
+  }
+
+  #endRunBecauseOf(what: string): void {
     this.#process.schedule(0, () => this.#process.terminate(new NotSimulatedError(`${what} in ${this.#subject}`)));
   }
 }

@@ -28,8 +28,8 @@ const saltAsSeed: Salter =
     real(version, cost, nextSalt(), ...rest);
 
 /**
- * Replaces the random characters of a result such as `$2b$10$...`. Hexadecimal digits are valid in
- * bcrypt's Base64, and `e` is a valid last one.
+ * Replaces the 22 random characters of a result such as `$2b$10$...`. Hexadecimal digits are valid
+ * in bcrypt's Base64, and `e` is a valid last one.
  */
 const saltInResult: Salter =
   (real, nextSalt) =>
@@ -132,8 +132,11 @@ function memoize(id: string, real: NativeFunction): NativeFunction {
       return result instanceof Promise ? result.then(copy) : copy(result);
     }
 
-    const start = () => new Promise((resolve) => real(...args.slice(0, -1), (...values: unknown[]) => resolve(values)));
+    // Cache a promise of the arguments that the add-on passes to its callback.
+    const inputs = args.slice(0, -1);
+    const start = () => new Promise((resolve) => real(...inputs, (...values: unknown[]) => resolve(values)));
     const outcome = getOrCreate(results, key, start) as Promise<readonly unknown[]>;
-    return void outcome.then(([error, value]) => callback(error, copy(value)), callback as NativeFunction);
+    void outcome.then(([error, value]) => callback(error, copy(value)), callback as NativeFunction);
+    return undefined;
   };
 }

@@ -39,13 +39,18 @@ export class LogTransports {
     return class ThreadStream extends TransportStream {
       constructor(options: StreamOptions) {
         super(transports.#process, transports.#modules, options);
-        transports.#hasTransports = true;
-        this.on('message', (message) => {
-          transports.#lastMessage = message;
-          transports.#port.emit('message', message);
-        });
+        transports.#register(this);
       }
     };
+  }
+
+  /** Passes a stream's messages on to the port, where its transport listens. */
+  #register(stream: TransportStream): void {
+    this.#hasTransports = true;
+    stream.on('message', (message) => {
+      this.#lastMessage = message;
+      this.#port.emit('message', message);
+    });
   }
 
   /**
@@ -58,7 +63,8 @@ export class LogTransports {
     const { register } = hooks;
     hooks.register = (target, hook) =>
       register(target, (stream, event) => {
-        if (!this.#hasTransports || stream.fd !== -1) {
+        const isUnopenedTransport = this.#hasTransports && stream.fd === -1;
+        if (!isUnopenedTransport) {
           hook(stream, event);
         }
       });
@@ -80,6 +86,7 @@ export class LogTransports {
   }
 }
 
+/** What pino writes to: the interface of thread-stream, over a transport in the same process. */
 class TransportStream extends EventEmitter {
   ready = false;
   closed = false;
@@ -92,6 +99,7 @@ class TransportStream extends EventEmitter {
   constructor(simProcess: SimProcess, modules: ProgramModules, options: StreamOptions) {
     super();
     this.#process = simProcess;
+    // If opening fails, the error is emitted and this promise never settles.
     this.#transport = new Promise((resolve) => {
       this.#open(modules, options).then(resolve, (error) => process.nextTick(() => this.emit('error', error)));
     });
@@ -127,6 +135,7 @@ class TransportStream extends EventEmitter {
     if (!this.writable) {
       return false;
     }
+    // The first pending line schedules a write, which takes along all that follow until then.
     if (this.#pending === '') {
       this.#send((transport) => {
         const lines = this.#pending;

@@ -28,6 +28,7 @@ export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): Modu
   for (const name of ['metadata', 'stats', 'pipeline']) {
     const real = addOn[name] as NativeFunction;
     addOn[name] = (options: ModuleExports, done: NodeCallback): void => {
+      // As in sharp's `fileOut`, an empty path means that no file is written.
       const outputPath = name === 'pipeline' ? String(options['fileOut']) : '';
       const inputs: ModuleExports[] = [];
       const copy = {
@@ -66,6 +67,7 @@ function copyOptions(value: unknown, inputs: ModuleExports[]): unknown {
     return value;
   }
   const copy = Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copyOptions(item, inputs)]));
+  // Any profile other than the built-in ones is a file, which the add-on would read itself.
   const profile = copy['withIccProfile'] ?? copy['withMetadataIcc'] ?? '';
   if (copy['textFontfile'] || !/^(srgb|p3|cmyk|)$/i.test(String(profile))) {
     throwNotSimulated("sharp's reading of a font or an ICC profile");
@@ -76,6 +78,7 @@ function copyOptions(value: unknown, inputs: ModuleExports[]): unknown {
   return copy;
 }
 
+/** Replaces the `file` of an input by a `buffer`. The errors have sharp's wording. */
 async function readInput(input: ModuleExports, files: typeof fs): Promise<void> {
   const path = String(input['file']);
   delete input['file'];
@@ -89,9 +92,10 @@ async function readInput(input: ModuleExports, files: typeof fs): Promise<void> 
 }
 
 function outputFormat({ formatOut }: ModuleExports, outputPath: string): unknown {
-  const [inferred = formatOut] =
-    Object.entries(extensions).find(([, pattern]) => pattern.test(extname(outputPath))) ?? [];
-  const format = formatOut === 'input' ? inferred : formatOut;
+  // `input` means that the program chose no format. The output's extension then decides, if known.
+  const extension = extname(outputPath);
+  const inferred = Object.entries(extensions).find(([, pattern]) => pattern.test(extension))?.[0];
+  const format = formatOut === 'input' && inferred !== undefined ? inferred : formatOut;
   if (outputPath !== '' && (format === 'dz' || format === 'v')) {
     throwNotSimulated("sharp's output of tiles or VIPS files");
   }

@@ -57,12 +57,19 @@ export class PostgresBackend {
   #buffer: Buffer = Buffer.alloc(0);
   #messages: PostgresMessage[] = [];
   /**
-   * Whether a message type completes the response to the current request. Null if no response is
-   * pending.
+   * What completes the pending response. The first is the one to the startup message.
+   *
+   * - `nothing`: no response is pending.
+   * - `ready`: `ReadyForQuery`.
+   * - `ready-or-copy`: that, or the server's request for COPY data.
+   * - `completions`: as many of them as `#completionsLeft` says, or an error.
+   * - `exit`: only the end of the connection.
    */
-  #isFinalReply: ((type: string) => boolean) | null = null;
+  #awaited: 'nothing' | 'ready' | 'ready-or-copy' | 'completions' | 'exit' = 'ready';
+  #completionsLeft = 0;
   /** Whether the backend ignores all messages up to the next `Sync`, as it does after an error. */
   #isSkipping = false;
+  /** Resolves the latest promise that waits for the response. */
   #wake: () => void = () => undefined;
 
   /**
@@ -84,7 +91,7 @@ export class PostgresBackend {
       this.#finishResponse();
     });
 
-    this.#isFinalReply = (type) => type === replyType.readyForQuery;
+    // The startup message has no type, and an empty string ends its names and values.
     this.#socket.write(encodeMessage('', encodeInt32(protocolVersion), ...[...parameters].flat(), ''));
   }
 
@@ -99,9 +106,7 @@ export class PostgresBackend {
       this.#expectRepliesToFlush(types);
     } else {
       // Only a simple query comes together with its COPY data (see PostgresConnection).
-      const lacksCopyData = !types.includes(requestType.query);
-      this.#isFinalReply = (type) =>
-        type === replyType.readyForQuery || (type === replyType.copyInResponse && lacksCopyData);
+      this.#awaited = types.includes(requestType.query) ? 'ready' : 'ready-or-copy';
     }
     this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
   }
@@ -111,16 +116,9 @@ export class PostgresBackend {
    * completion, unless one of them fails, so those are counted.
    */
   #expectRepliesToFlush(types: readonly string[]): void {
-    let pendingReplies = this.#isSkipping ? 0 : types.filter((type) => answeredRequests.includes(type)).length;
+    this.#completionsLeft = this.#isSkipping ? 0 : types.filter((type) => answeredRequests.includes(type)).length;
     this.status = null;
-    const isFinalReply = (type: string): boolean => {
-      if (completions.includes(type)) {
-        pendingReplies -= 1;
-      }
-      this.#isSkipping = type === replyType.error;
-      return pendingReplies === 0 || this.#isSkipping;
-    };
-    this.#isFinalReply = pendingReplies === 0 ? null : isFinalReply;
+    this.#awaited = this.#completionsLeft === 0 ? 'nothing' : 'completions';
   }
 
   /**
@@ -128,7 +126,7 @@ export class PostgresBackend {
    * `timeoutMs` of real time.
    */
   respondsWithin(timeoutMs: number): Promise<boolean> {
-    if (this.#isFinalReply === null) {
+    if (this.#awaited === 'nothing') {
       return Promise.resolve(true);
     }
     return new Promise((resolve) => {
@@ -145,7 +143,7 @@ export class PostgresBackend {
    * or the backend has exited.
    */
   async readResponse(): Promise<readonly PostgresMessage[]> {
-    if (this.#isFinalReply !== null) {
+    if (this.#awaited !== 'nothing') {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -172,7 +170,7 @@ export class PostgresBackend {
     if (this.isClosed) {
       return;
     }
-    this.#isFinalReply = () => false;
+    this.#awaited = 'exit';
     this.#host.afterPending(() => this.#socket.write(encodeMessage(requestType.terminate)));
     await this.readResponse();
   }
@@ -189,6 +187,7 @@ export class PostgresBackend {
     this.#buffer = rest;
     for (const message of messages) {
       const type = messageType(message);
+      // `pg_sleep` sends a notice with this code (C), whose message (M) is its duration.
       if (type === replyType.notice && readFields(message).get('C') === sleepCode) {
         this.sleepMs = Number(readFields(message).get('M'));
         continue;
@@ -200,15 +199,34 @@ export class PostgresBackend {
         this.status = message.toString('latin1', headerBytes);
         this.#isSkipping = false;
       }
+
       this.#messages.push(message);
-      if (this.#isFinalReply?.(type) === true) {
+      if (this.#awaited === 'completions') {
+        this.#completionsLeft -= completions.includes(type) ? 1 : 0;
+        this.#isSkipping = type === replyType.error;
+      }
+      if (this.#isFinalReply(type)) {
         this.#finishResponse();
       }
     }
   }
 
+  #isFinalReply(type: string): boolean {
+    switch (this.#awaited) {
+      case 'ready':
+        return type === replyType.readyForQuery;
+      case 'ready-or-copy':
+        return type === replyType.readyForQuery || type === replyType.copyInResponse;
+      case 'completions':
+        return this.#completionsLeft === 0 || this.#isSkipping;
+      case 'nothing':
+      case 'exit':
+        return false;
+    }
+  }
+
   #finishResponse(): void {
-    this.#isFinalReply = null;
+    this.#awaited = 'nothing';
     this.#wake();
   }
 }

@@ -18,7 +18,8 @@ const unsupportedPrefix = 'not simulated: ';
  */
 function refuseFunctionsSql(pattern: string): string {
   return `do $$ declare f record; begin
-    for f in select proname, pg_get_function_identity_arguments(oid) as types, pg_get_function_result(oid) as result, pg_get_function_arguments(oid) as args
+    for f in select proname, pg_get_function_identity_arguments(oid) as types,
+      pg_get_function_result(oid) as result, pg_get_function_arguments(oid) as args
       from pg_proc where proname ~ '${pattern}'
     loop
       execute format('alter function pg_catalog.%s(%s) rename to real_%1$s', f.proname, f.types);
@@ -28,6 +29,7 @@ function refuseFunctionsSql(pattern: string): string {
   end $$`;
 }
 
+/** The body of a function that always fails. `%s` stands for the name of the feature. */
 const raise = `begin raise assert_failure using message = '${unsupportedPrefix}%s'; end`;
 
 /**
@@ -46,8 +48,10 @@ export const confinementSql = `
     when tag in ('CREATE EXTENSION', 'ALTER EXTENSION', 'CREATE FOREIGN DATA WRAPPER', 'ALTER FOREIGN DATA WRAPPER')
     execute function confine_extensions();
   alter event trigger confine_extensions enable always;
-  create function pg_catalog.refuse_subscription() returns event_trigger language plpgsql as $$${raise.replace('%s', 'a subscription')}$$;
-  create event trigger refuse_subscription on ddl_command_start when tag in ('CREATE SUBSCRIPTION') execute function refuse_subscription();
+  create function pg_catalog.refuse_subscription() returns event_trigger language plpgsql
+    as $$${raise.replace('%s', 'a subscription')}$$;
+  create event trigger refuse_subscription on ddl_command_start when tag in ('CREATE SUBSCRIPTION')
+    execute function refuse_subscription();
   alter event trigger refuse_subscription enable always`;
 
 function confinementError(feature: string): UsageError {
@@ -88,9 +92,18 @@ const quotedPattern = new RegExp(
 );
 /** Matches what lies between two concatenated strings, as in `'COPY ' || name || ' TO '`. */
 const concatenationPattern = /'\s*\|\|(?:[^';]*\|\|)?\s*'/g;
-/** In dynamic SQL, the file may be a placeholder of `format`, or be appended to the text. */
-const copyPattern =
-  /(?:^|;|\b(?:begin|then|else|loop)\b)\s*copy\b(?![^;]*\b(?:to|from)\s+std(?:in|out)\b)[^;]*\b(?:to|from)\b\s*(?:program\b|(?:u&)?'|%|$)/i;
+const copyPattern = new RegExp(
+  [
+    // COPY at the start of a statement, in SQL or PL/pgSQL.
+    String.raw`(?:^|;|\b(?:begin|then|else|loop)\b)\s*copy\b`,
+    // It uses neither STDIN nor STDOUT.
+    String.raw`(?![^;]*\b(?:to|from)\s+std(?:in|out)\b)`,
+    // It names a program or a file. In dynamic SQL, the file may be a placeholder of `format`, or
+    // be appended to the text.
+    String.raw`[^;]*\b(?:to|from)\b\s*(?:program\b|(?:u&)?'|%|$)`,
+  ].join(''),
+  'i',
+);
 
 /**
  * Throws `not-simulated` if the SQL, or a function that it defines, has a `COPY` with a file or a
@@ -105,8 +118,10 @@ export function rejectServerSideCopy(sql: string): void {
   // its own.
   const bare = sql.replace(quotedPattern, (_, ...rest) => {
     const { name, code, escaped, plain, body } = rest.at(-1) as Readonly<Record<string, string | undefined>>;
-    const text = body ?? (escaped ?? plain)?.replaceAll(/['\\]'/g, "'");
+    const singleQuoted = escaped ?? plain;
+    const text = body ?? singleQuoted?.replaceAll(/['\\]'/g, "'");
     if (text === undefined) {
+      // It is no string, so it is a comment or a quoted identifier.
       return name === undefined ? ' ' : ' name ';
     }
     if (code !== undefined) {

@@ -38,6 +38,7 @@ export class ContainerHost implements PostgresHost {
   /** The callbacks for the replies that are due, by ID. */
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #lastId = 0;
+  /** The latest signal or overwrite. The shell runs them in order, so it is the last to finish. */
   #pending: Promise<unknown> = Promise.resolve();
 
   private constructor(shell: Socket, output: PassThrough, freePorts: PortMapping[]) {
@@ -94,7 +95,8 @@ export class ContainerHost implements PostgresHost {
       // The first line break ends the options of `attach`, which dockerode also writes to the
       // input.
       const { text } = await host.#run(`\n${setUpScript}`, '$(postgres --version)');
-      if (Number(/\d+/.exec(text)?.[0]) >= minVersion) {
+      const majorVersion = Number(/\d+/.exec(text)?.[0]);
+      if (majorVersion >= minVersion) {
         return host;
       }
       throw new Error(`the image ${image} needs PostgreSQL ${minVersion} or newer, but has ${text || 'none'}`);
@@ -111,11 +113,13 @@ export class ContainerHost implements PostgresHost {
     const ended = this.#expectReply();
     const log = `${ended.id}.log`;
     const command = ['sh', '-c', script, 'sh', ...args].map(shellQuote).join(' ');
-    const report = `printf '%s\\n' "${ended.id} $? $(tail -c 1000 ${log} | tr '\\n' ' ')"`;
-    this.#shell.write(
-      `(${command} </dev/null >/dev/null 2>${log} & echo ${started.id} 0 $!; wait $!; ${report}; rm ${log}) &\n`,
-    );
+    const launch = `${command} </dev/null >/dev/null 2>${log}`;
+    const replyWithPid = `echo ${started.id} 0 $!`;
+    const lastOutput = `$(tail -c 1000 ${log} | tr '\\n' ' ')`;
+    const replyWithStatus = `printf '%s\\n' "${ended.id} $? ${lastOutput}"`;
+    this.#shell.write(`(${launch} & ${replyWithPid}; wait $!; ${replyWithStatus}; rm ${log}) &\n`);
 
+    /** Null while the program runs. */
     let output: string | null = null;
     const exited = ended.reply.then(({ status, text }) => {
       output = text.trim();
@@ -127,7 +131,8 @@ export class ContainerHost implements PostgresHost {
       lastOutput: () => output ?? 'its port on 127.0.0.1 does not respond',
       stop: async (signal) => {
         if (output === null) {
-          this.signal(Number((await started.reply).text), signal);
+          const { text: pid } = await started.reply;
+          this.signal(Number(pid), signal);
         }
         await exited;
       },
@@ -148,6 +153,7 @@ export class ContainerHost implements PostgresHost {
   }
 
   overwrite(path: string, text: string): void {
+    // `1<>` writes without truncating, so the file is never empty.
     this.#pending = this.#run(`printf %s ${shellQuote(text)} 1<>${shellQuote(path)}`);
   }
 

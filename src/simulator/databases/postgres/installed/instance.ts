@@ -55,7 +55,8 @@ const forcedSettings = {
 };
 
 /** Creates a data directory. Arguments: the directory and the superuser. */
-const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync && : > "$1/${clockFile}" &&
+const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync &&
+  : > "$1/${clockFile}" &&
   echo 'host all all all trust' >> "$1/pg_hba.conf"`;
 
 /** Runs a server, on a copy of the template at its first start. Further arguments are settings. */
@@ -78,6 +79,10 @@ const hosts = new Map<string | null, Promise<PostgresHost>>();
  * are built once per thread.
  */
 const templates = new Map<string, Promise<string>>();
+
+/** The template of a server that creates its own data directory, and so copies none. */
+const noTemplate = '';
+
 let directoryCount = 0;
 
 function hostFor(image: string | null): Promise<PostgresHost> {
@@ -118,7 +123,7 @@ export class PostgresInstance {
     }
     const host = await hostFor(image);
     const template = getOrCreate(templates, JSON.stringify([image, content]), () =>
-      new PostgresInstance(host, content, '').#initialize(),
+      new PostgresInstance(host, content, noTemplate).#initialize(),
     );
     return new PostgresInstance(host, content, await template);
   }
@@ -131,7 +136,7 @@ export class PostgresInstance {
     image: string | null,
     fill: (address: PostgresEndpoint['address']) => Promise<void>,
   ): Promise<string> {
-    const server = new PostgresInstance(await hostFor(image), content, '');
+    const server = new PostgresInstance(await hostFor(image), content, noTemplate);
     try {
       await server.#startEmpty();
       const { address, settings } = present(server.#running, 'the server is not running').endpoint;
@@ -155,6 +160,7 @@ export class PostgresInstance {
       throw new Error(`initdb failed: ${initdb.lastOutput()}`);
     }
     if (database !== 'postgres') {
+      // A session cannot rename its own database, so connect to another one.
       await this.#start({}, 'template1');
       await this.query(`alter database postgres rename to "${database.replaceAll('"', '""')}"`);
       await this.#shutdown('SIGINT');
@@ -205,6 +211,7 @@ export class PostgresInstance {
    */
   async restart(settings: Settings): Promise<void> {
     if (this.#running !== null) {
+      // Committing an empty message flushes all of the log before it.
       await this.query(`set synchronous_commit = on; select pg_logical_emit_message(true, '', '')`);
       await this.#shutdown('SIGQUIT');
     }
@@ -229,9 +236,12 @@ export class PostgresInstance {
 
   /** Resolves to the IDs of the processes whose locks each of these backends is waiting for. */
   async blockersOf(backends: readonly PostgresBackend[]): Promise<readonly (readonly number[])[]> {
-    const blockers = (pid: number): string =>
-      `array_to_json(array_remove(pg_blocking_pids(${pid}) || pg_safe_snapshot_blocking_pids(${pid}), pg_backend_pid()))`;
-    const [row = []] = await this.query(`select ${backends.map(({ pid }) => blockers(pid)).join()}`);
+    // One column for each backend: a JSON array of its blockers, other than the monitor itself.
+    const columns = backends.map(({ pid }) => {
+      const blockers = `pg_blocking_pids(${pid}) || pg_safe_snapshot_blocking_pids(${pid})`;
+      return `array_to_json(array_remove(${blockers}, pg_backend_pid()))`;
+    });
+    const [row = []] = await this.query(`select ${columns.join()}`);
     return row.map((pids) => JSON.parse(pids ?? '[]') as readonly number[]);
   }
 

@@ -39,7 +39,8 @@ export function findPrograms(folders: readonly string[] = defaultSearchPath()): 
       continue;
     }
     const program = realpathSync(join(folder, 'postgres'));
-    const version = Number(/\d+/.exec(execFileSync(program, ['--version'], { encoding: 'utf8' }))?.[0]);
+    const versionLine = execFileSync(program, ['--version'], { encoding: 'utf8' });
+    const version = Number(/\d+/.exec(versionLine)?.[0]);
     if (version >= minVersion) {
       return dirname(program);
     }
@@ -81,6 +82,7 @@ export class InstalledHost implements PostgresHost {
   static async create(): Promise<InstalledHost> {
     const options = spawnOptions(findPrograms());
     const cleanupProcess = spawn('/bin/sh', ['-c', cleanupScript], options);
+    // The first thing to arrive is the folder's path, or else an error message or an exit status.
     const [line] = await Promise.race([
       once(cleanupProcess.stdout, 'data'),
       once(cleanupProcess.stderr, 'data'),
@@ -134,6 +136,8 @@ export class InstalledHost implements PostgresHost {
     const child = spawn('/bin/sh', ['-c', `${watchdogScript}\n${script}`, 'sh', ...args], {
       ...this.#options,
       cwd: this.folder,
+      // The fourth descriptor keeps the folder in place while the program runs (see
+      // `cleanupScript`).
       stdio: ['pipe', 'ignore', 'pipe', this.#cleanupProcess.stdin],
     });
 
@@ -157,6 +161,7 @@ export class InstalledHost implements PostgresHost {
       lastOutput: () => output.trim(),
       stop: async (signal) => {
         child.kill(signal);
+        // The line tells the watchdog that this end is planned.
         child.stdin?.end('\n');
         await exited;
       },

@@ -30,6 +30,10 @@ const lockWaitErrors = {
   user: encodeError('ERROR', '57014', 'canceling statement due to user request'),
 };
 
+/** The intervals of real time at which a silent backend is checked for a wait. */
+const firstPollMs = 2;
+const maxPollMs = 100;
+
 export interface RelayDeps {
   readonly instance: PostgresInstance;
   readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'eventLoop' | 'log' | 'nextWriteDelay'>;
@@ -87,7 +91,7 @@ export class PostgresRelay {
     const work = async (): Promise<void> => {
       while (this.#steps.length > 0) {
         await this.#steps[0]?.();
-        await this.#resumeWaiters();
+        await this.#continueUnblocked();
         this.#steps.shift();
       }
     };
@@ -153,31 +157,34 @@ export class PostgresRelay {
       const prepared = session.begin(request, nowUs);
       instance.setClock([session.transactionUs, nowUs, nowUs]);
       backend.send(prepared);
-      await this.#run(session);
+      await this.#runBackend(session);
     }
   }
 
   /** Lets a backend run until it has responded, waits for a lock, or sleeps. */
-  async #run(session: RelayedSession): Promise<void> {
+  async #runBackend(session: RelayedSession): Promise<void> {
     const { instance } = this.#deps;
     const { backend } = session;
     const deadline = loadScaledDeadline(yieldTimeoutMs());
 
     // A backend does not announce that it waits for a lock, so poll for that while it is silent.
-    for (let waitMs = 2; !(await backend.respondsWithin(waitMs)); waitMs = Math.min(2 * waitMs, 100)) {
+    let pollMs = firstPollMs;
+    while (!(await backend.respondsWithin(pollMs))) {
       if (deadline.isExpired()) {
         const description = `${this.#deps.machine.node} did not yield for ${yieldTimeoutMs() / 1000} s in a query`;
         throw new AbortedError('did-not-yield', description, { remedy: yieldRemedy });
       }
       const [blockers = []] = await instance.blockersOf([backend]);
-      if (blockers.length > 0) {
+      const isBlocked = blockers.length > 0;
+      if (isBlocked) {
         instance.stop(backend);
-      } else if (backend.sleepMs === null) {
-        continue;
       }
-      this.#waiting.add(session);
-      this.#startWaitTimeouts(session);
-      break;
+      if (isBlocked || backend.sleepMs !== null) {
+        this.#waiting.add(session);
+        this.#startWaitTimeouts(session);
+        break;
+      }
+      pollMs = Math.min(2 * pollMs, maxPollMs);
     }
 
     if (!this.#waiting.has(session)) {
@@ -186,7 +193,8 @@ export class PostgresRelay {
     await this.#deliverNotifications(session);
   }
 
-  async #resumeWaiters(): Promise<void> {
+  /** Lets the sessions that have got their locks continue, the longest waiter first. */
+  async #continueUnblocked(): Promise<void> {
     while (this.#waiting.size > 0) {
       const blockers = await this.#blockers();
       const unblocked = [...this.#waiting].find(
@@ -202,15 +210,16 @@ export class PostgresRelay {
   /** Lets a session go on that has got its lock, or has slept long enough. */
   async #continue(session: RelayedSession): Promise<void> {
     const isAsleep = session.backend.sleepMs !== null;
-    this.#resume(session);
+    this.#endWait(session);
     if (isAsleep) {
+      // The simulation's `pg_sleep` ends only when it is cancelled (see virtual-sql.ts).
       session.backend.signal('SIGINT');
     }
-    await this.#run(session);
+    await this.#runBackend(session);
     await this.#serve(session);
   }
 
-  #resume(session: RelayedSession): void {
+  #endWait(session: RelayedSession): void {
     const { instance, machine } = this.#deps;
     this.#waiting.delete(session);
     session.backend.sleepMs = null;
@@ -238,6 +247,7 @@ export class PostgresRelay {
     const elapsedMs = (wallClockUs(this.#deps.machine.clock) - session.requestUs) / 1000;
     const statementMs = session.timeoutMs('statement_timeout');
     if (statementMs > 0) {
+      // Stay above zero, which would disable the timeout.
       const remainingMs = Math.max(statementMs - elapsedMs, 0.001);
       this.#setTimeout(session, remainingMs, () => this.#interrupt(session, lockWaitErrors.statement));
     }
@@ -283,7 +293,7 @@ export class PostgresRelay {
       return;
     }
     session.backend.signal('SIGINT');
-    this.#resume(session);
+    this.#endWait(session);
     const replies = await session.backend.readResponse();
     await this.#reply(
       session,
@@ -299,7 +309,8 @@ export class PostgresRelay {
   async #deliverNotifications(sender: RelayedSession): Promise<void> {
     for (const session of this.#sessions.values()) {
       const { backend, connection, mayListen } = session;
-      if (!mayListen || session === sender || backend.status !== 'I' || this.#waiting.has(session)) {
+      const isIdle = backend.status === 'I' && !this.#waiting.has(session);
+      if (!mayListen || session === sender || !isIdle) {
         continue;
       }
       backend.send([encodeMessage(requestType.sync)]);
@@ -322,8 +333,10 @@ export class PostgresRelay {
       await instance.query('select');
     }
     for (const fields of replies.filter((item) => messageType(item) === replyType.error).map(readFields)) {
-      rejectConfinedError(fields.get('M') ?? '');
-      machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
+      const severity = fields.get('V');
+      const message = fields.get('M');
+      rejectConfinedError(message ?? '');
+      machine.log(`${severity}:  ${message}`);
     }
 
     // Drop the server's `CopyInResponse`, because the simulated connection has already sent one to
@@ -336,9 +349,10 @@ export class PostgresRelay {
       connection.send(Buffer.concat(forwarded));
     }
 
+    const isInTransaction = backend.status === 'T' || backend.status === 'E';
     if (backend.isClosed) {
       connection.end();
-    } else if (backend.status === 'T' || backend.status === 'E') {
+    } else if (isInTransaction) {
       this.#setTimeout(session, session.timeoutMs('idle_in_transaction_session_timeout'), async () => {
         const text = 'terminating connection due to idle-in-transaction timeout';
         machine.log(`FATAL:  ${text}`);

@@ -23,9 +23,9 @@ export class RequestQueue {
   /** Whether each prepared statement writes, keyed by its name. */
   readonly #isWrite = new Map<string, boolean>();
   /** The part of a late write that has not been sent. */
-  #held: { readonly request: Request; isDue: boolean } | null = null;
+  #lateRequest: { readonly request: Request; isDue: boolean } | null = null;
   /** The replies to a write whose `Sync` has not been answered. */
-  #withheld: { readonly replies: PostgresMessage[]; readonly isSimpleQuery: boolean } | null = null;
+  #earlyReplies: { readonly replies: PostgresMessage[]; readonly isSimpleQuery: boolean } | null = null;
 
   /** `onReady` is called when a late write may continue. */
   constructor(machine: Pick<SimulatedMachine, 'clock' | 'nextWriteDelay'>, onReady: () => void) {
@@ -34,7 +34,8 @@ export class RequestQueue {
   }
 
   get isReady(): boolean {
-    return this.#held?.isDue ?? this.#requests.length > 0;
+    // Nothing overtakes a late write.
+    return this.#lateRequest === null ? this.#requests.length > 0 : this.#lateRequest.isDue;
   }
 
   /** An empty request means that the client has disconnected. */
@@ -44,8 +45,8 @@ export class RequestQueue {
 
   /** Returns what to send next, or null if that has to wait. Requires `isReady`. */
   take(): Request | null {
-    const due = this.#held?.request;
-    this.#held = null;
+    const due = this.#lateRequest?.request;
+    this.#lateRequest = null;
     if (due !== undefined) {
       return due;
     }
@@ -61,31 +62,36 @@ export class RequestQueue {
     }
 
     // Hold back either the whole write, or only the `Sync` that commits it.
-    const held = { request: delay.before === 'run' ? request : [encodeMessage(requestType.sync)], isDue: false };
-    this.#held = held;
-    this.#machine.clock.setTimer(delay.delayMs, () => {
-      held.isDue = true;
-      this.#onReady();
-    });
     if (delay.before === 'run') {
+      this.#holdBack(request, delay.delayMs);
       return null;
     }
-    this.#withheld = { replies: [], isSimpleQuery: request.map(messageType).includes(requestType.query) };
+    this.#holdBack([encodeMessage(requestType.sync)], delay.delayMs);
+    this.#earlyReplies = { replies: [], isSimpleQuery: request.map(messageType).includes(requestType.query) };
     return execution;
+  }
+
+  #holdBack(request: Request, delayMs: number): void {
+    const late = { request, isDue: false };
+    this.#lateRequest = late;
+    this.#machine.clock.setTimer(delayMs, () => {
+      late.isDue = true;
+      this.#onReady();
+    });
   }
 
   /** Returns the replies that the client gets now. `isLast` means that the backend has exited. */
   release(replies: readonly PostgresMessage[], isLast: boolean): readonly PostgresMessage[] {
-    if (this.#withheld === null) {
+    if (this.#earlyReplies === null) {
       return replies;
     }
-    const { replies: all, isSimpleQuery } = this.#withheld;
+    const { replies: all, isSimpleQuery } = this.#earlyReplies;
     all.push(...replies);
-    if (this.#held !== null && !isLast) {
+    if (this.#lateRequest !== null && !isLast) {
       return [];
     }
 
-    this.#withheld = null;
+    this.#earlyReplies = null;
     if (!isSimpleQuery) {
       return all;
     }
@@ -98,6 +104,7 @@ export class RequestQueue {
     return all.filter((reply) => !omitted.includes(messageType(reply)));
   }
 
+  /** Also notes which of the statements that the request prepares are writes. */
   #hasWrite(request: Request): boolean {
     let hasWrite = false;
     for (const message of request) {

@@ -76,24 +76,34 @@ function sleepUntilFunction(signature: string, deadline: string): string {
       select pg_sleep(extract(epoch from ${deadline} - clock_timestamp())) $$`;
 }
 
+/** Makes `now()` or one of its kin return the reading at `index` in the clock file. */
+function replaceTimeFunction(name: string, index: number): readonly string[] {
+  const volatility = index === timeFunctions.clock_timestamp ? 'volatile' : 'stable';
+  const timeUs = `real_pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8`;
+  return [
+    `alter function pg_catalog.${name}() rename to real_${name}`,
+    `create function pg_catalog.${name}() returns timestamptz language sql ${volatility} security definer as $$
+      select timestamptz 'epoch' + ${timeUs} * interval '1 microsecond' $$`,
+  ];
+}
+
+/** A function with the name of a keyword. Its argument is the precision, 0 to 6 digits. */
+function keywordFunction(name: string, type: string): string {
+  // The precision of a cast must be a literal, so each has its own case.
+  const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');
+  const value = type === 'date' ? 'now()::date' : `case $1 ${rounded} else now()::${type} end`;
+  const signature = `pg_catalog."${name}"(int default 6)`;
+  return `create function ${signature} returns ${type} language sql stable as $$ select ${value} $$`;
+}
+
 /**
  * SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is
  * seeded in each session. It follows `confinementSql`.
  */
 export const virtualFunctions = [
-  // `now()` and its kin read the clock file.
-  ...Object.entries(timeFunctions).flatMap(([name, index]) => [
-    `alter function pg_catalog.${name}() rename to real_${name}`,
-    `create function pg_catalog.${name}() returns timestamptz language sql ${index === 2 ? 'volatile' : 'stable'} security definer as $$
-      select timestamptz 'epoch' + real_pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
-  ]),
-
-  // Each keyword gets a function of the same name, whose argument is the precision.
-  ...Object.entries(timeKeywords).map(([name, type]) => {
-    const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');
-    const value = type === 'date' ? 'now()::date' : `case $1 ${rounded} else now()::${type} end`;
-    return `create function pg_catalog."${name}"(int default 6) returns ${type} language sql stable as $$ select ${value} $$`;
-  }),
+  ...Object.entries(timeFunctions).flatMap(([name, index]) => replaceTimeFunction(name, index)),
+  ...Object.entries(timeKeywords).map(([name, type]) => keywordFunction(name, type)),
+  // With one argument, `age` compares with the current date.
   ...['timestamptz', 'timestamp'].map(
     (type) => `create or replace function pg_catalog.age(${type}) returns interval language sql stable strict as $$
       select age(now()::date::${type}, $1) $$`,
@@ -138,6 +148,7 @@ const unitsMs: Readonly<Record<string, number>> = { us: 0.001, s: 1000, min: 60_
  * timeout.
  */
 export function parseTimeoutMs(value: string): number {
+  // As in PostgreSQL, a number without a unit is in milliseconds.
   const [, amount = '0', unit = ''] = /(\d*\.?\d+)\s*([a-z]*)/.exec(value) ?? [];
   return Number(amount) * (unitsMs[unit] ?? 1);
 }
@@ -159,6 +170,7 @@ export interface TimeoutChange {
  */
 const tokenPattern = new RegExp(
   [
+    // A line comment, a block comment, e'...', '...' or a quoted identifier.
     String.raw`--.*|/\*[\s\S]*?\*/|\be'(?:[^'\\]|\\[\s\S]|'')*'|'[^']*'|"[^"]*"`,
     // Text in dollar quotes is data, unless it is the body of a function.
     String.raw`(?<code>\b(?:as|do)\s+)?(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>`,
@@ -166,7 +178,9 @@ const tokenPattern = new RegExp(
     String.raw`\b(?<keyword>${Object.keys(timeKeywords).join('|')})\b(?<!(?:\.|\bas\s+)\w+)(?<call>\s*\()?`,
     // The name of a timeout after SET, RESET or SHOW, and the value that follows it, if any.
     String.raw`\b(?<timeout>${Object.keys(defaultTimeouts).join('|')})\b` +
+      // Look back for the verb, at the start of a statement.
       String.raw`(?<=(?:^|;|\*/|--.*\n)\s*(?<verb>set|reset|show)\s+(?:(?<local>local)\s+|session\s+)?\w+)` +
+      // Look ahead for the value, without consuming it.
       String.raw`(?:(?=\s*(?:=|to\b)\s*(?<value>'[^']*'|\d+))|)`,
   ].join('|'),
   'gi',
@@ -188,6 +202,7 @@ export function rewriteSql(original: string): { readonly sql: string; readonly c
       return `${code}${quote}${rewriteSql(body).sql}${quote}`;
     }
     if (keyword !== undefined) {
+      // `call` is the opening parenthesis if the keyword has a precision, and otherwise `()`.
       return `"${keyword.toLowerCase()}"${call}`;
     }
     if (timeout === undefined) {
