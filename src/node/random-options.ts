@@ -79,7 +79,8 @@ const paddingLimits = [
 function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
   const maxSizes = paddingLimits.filter(({ maxMessages }) => messages <= maxMessages).map(({ bytes }) => bytes);
   const causesTornWrites = nemeses.some(({ options }) => 'call' in options);
-  return random.integer(1, 3) > 1 && !causesTornWrites ? 0 : random.pick(maxSizes);
+  const isPadded = random.integer(1, 3) === 1 || causesTornWrites;
+  return isPadded ? random.pick(maxSizes) : 0;
 }
 
 /**

@@ -39,12 +39,11 @@ export const logCorruption: CorruptionObserver = {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') {
       return false;
     }
+    // The message is "PATH PROBLEM (offset N)". Any other message matches no flip.
     const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
     const sector = sectorOf(Number(offset));
-    return (
-      readFlips.some((flip) => flip.path === path && sectorOf(flip.byte) === sector) &&
-      replayLog(files, currentFlips) !== null
-    );
+    const pointsToFlip = readFlips.some((flip) => flip.path === path && sectorOf(flip.byte) === sector);
+    return pointsToFlip && replayLog(files, currentFlips) !== null;
   },
 
   isDiskTimeout: (error) => error instanceof ChaosError && error.code === 'hanging-disk',
@@ -73,7 +72,13 @@ export function storedLog(files: StoredFiles): LogView | null {
   return {
     start: start.index,
     last: start.index + entries.length,
-    termAt: (index) => (index === start.index ? start.term : (entries[index - start.index - 1]?.term ?? null)),
+    termAt: (index) => {
+      if (index === start.index) {
+        return start.term;
+      }
+      const firstIndex = start.index + 1;
+      return entries[index - firstIndex]?.term ?? null;
+    },
   };
 }
 

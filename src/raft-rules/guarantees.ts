@@ -15,7 +15,8 @@ export function checkReadFreshness(node: string, position: number, committed: nu
   if (position >= committed) {
     return null;
   }
-  const sentence = `${node} serves a read at position ${position}, although position ${committed} was committed before the read began`;
+  const problem = `${node} serves a read at position ${position}`;
+  const sentence = `${problem}, although position ${committed} was committed before the read began`;
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
 
@@ -26,7 +27,8 @@ export function checkReadApplied(node: string, position: number, applied: number
   if (applied >= position) {
     return null;
   }
-  const sentence = `${node} serves a read that must see position ${position}, but has applied only up to position ${applied}`;
+  const problem = `${node} serves a read that must see position ${position}`;
+  const sentence = `${problem}, but has applied only up to position ${applied}`;
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
 
@@ -50,13 +52,15 @@ export function checkReadQuorum(
   const others = responders.filter((other) => other !== node);
   const verb = others.length > 1 ? 'have' : 'has';
   const subject = others.length === 0 ? 'no node has' : `only ${formatList(others.sort())} ${verb}`;
-  const sentence = `${node} serves a read in term ${term}, but ${subject} responded since the read began: no majority of ${missing}`;
+  const problem = `${node} serves a read in term ${term}`;
+  const sentence = `${problem}, but ${subject} responded since the read began: no majority of ${missing}`;
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
 /** Reports a leader that still holds a lease while another node is leader of a later term. */
 export function overlappingLeaseViolation(node: string, term: number, next: string, nextTerm: number): Verdict {
-  const sentence = `${node} may still serve reads under its lease for term ${term}, while ${next} is leader of term ${nextTerm}`;
+  const problem = `${node} may still serve reads under its lease for term ${term}`;
+  const sentence = `${problem}, while ${next} is leader of term ${nextTerm}`;
   return { rule: 'current-leader', nodes: [next, node], sentence, term: nextTerm };
 }
 
@@ -68,7 +72,8 @@ export function checkDeliveredOnce(node: string, position: number, earlier: numb
   if (earlier === undefined || earlier === position) {
     return null;
   }
-  const sentence = `${node} delivers a session message at position ${position} that was already delivered at position ${earlier}`;
+  const problem = `${node} delivers a session message at position ${position}`;
+  const sentence = `${problem} that was already delivered at position ${earlier}`;
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
 
@@ -126,7 +131,8 @@ export function checkCompaction(node: string, position: number, persisted: numbe
   if (position <= persisted) {
     return null;
   }
-  const sentence = `${node} compacts log entries that its application has not persisted: compacted up to position ${position}, persisted up to ${persisted}`;
+  const problem = `${node} compacts log entries that its application has not persisted`;
+  const sentence = `${problem}: compacted up to position ${position}, persisted up to ${persisted}`;
   return { rule: 'application', nodes: [node], sentence };
 }
 

@@ -68,8 +68,10 @@ export function checkElectionRestriction(
   if (candidateTerm > voterTerm || (candidateTerm === voterTerm && candidateLog.last >= voterLog.last)) {
     return null;
   }
-  const comparison = `ends at entry ${candidateLog.last} of term ${candidateTerm}, but the voter has entry ${voterLog.last} of term ${voterTerm}`;
-  const sentence = `${voter} votes for ${candidate} in term ${term}, whose log ${comparison}`;
+  const candidateEnd = `entry ${candidateLog.last} of term ${candidateTerm}`;
+  const voterEnd = `entry ${voterLog.last} of term ${voterTerm}`;
+  const vote = `${voter} votes for ${candidate} in term ${term}`;
+  const sentence = `${vote}, whose log ends at ${candidateEnd}, but the voter has ${voterEnd}`;
   return { rule: 'election-restriction', nodes: [voter, candidate], sentence, term };
 }
 
@@ -166,7 +168,8 @@ export function checkLogMatching<E extends { readonly term: number }>(
   }
   const { term } = actual.entry;
   const where = hasSamePreviousTerm ? 'at' : 'before';
-  const sentence = `${actual.node} and ${expected.node} have different entries ${where} index ${index}, although both have term ${term} at that index`;
+  const problem = `${actual.node} and ${expected.node} have different entries ${where} index ${index}`;
+  const sentence = `${problem}, although both have term ${term} at that index`;
   return { rule: 'log-matching', nodes: [actual.node, expected.node], sentence, entry: index, term };
 }
 
@@ -338,11 +341,12 @@ export function checkDurableLog(node: string, index: number, stored: LogView, re
  */
 export function checkLogOnDisk(node: string, inMemory: LogView, onDisk: LogView): Verdict {
   const { start, last } = inMemory;
-  const entry = onDisk.last === last ? [start, last].find((index) => differAt(inMemory, onDisk, index)) : last;
+  const hasSameEnd = onDisk.last === last;
+  const entry = hasSameEnd ? [start, last].find((index) => differAt(inMemory, onDisk, index)) : last;
   if (entry === undefined) {
     return null;
   }
-  const detail = onDisk.last === last ? `differs at entry ${entry}` : `ends at entry ${onDisk.last}`;
+  const detail = hasSameEnd ? `differs at entry ${entry}` : `ends at entry ${onDisk.last}`;
   const sentence = `${node} considers its log durable up to entry ${last}, but the log on its disk ${detail}`;
   return { rule: 'durable-log', nodes: [node], sentence, entry };
 }

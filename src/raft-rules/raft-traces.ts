@@ -46,11 +46,10 @@ class PartialTraceMonitor implements TraceChecker {
   readonly #nodes: readonly string[];
   /** The kinds of events and messages that any node has traced. */
   readonly #seen = new Set<string>();
-  /**
-   * The node that led a term, or got another's vote in it. Unlike the rules about logs, these need
-   * no `recovered` line.
-   */
-  readonly #chosen = new Map<string, string>();
+  /** The first leader that was seen in each term. */
+  readonly #leaders = new Map<number, string>();
+  /** The first candidate that got a node's vote, keyed by term and voter. */
+  readonly #votes = new Map<string, string>();
   /** For each node that has traced its recovery, the last entry that it has appended since. */
   readonly #logEnds = new Map<string, { readonly index: number; readonly term: number }>();
   readonly problems = new Map<string, string>();
@@ -117,7 +116,9 @@ class PartialTraceMonitor implements TraceChecker {
       return;
     }
     if (event.event === 'append') {
-      this.#logEnds.set(node, { index: event.index + event.entries.length - 1, term: event.entries.at(-1)?.term ?? 0 });
+      const lastIndex = event.index + event.entries.length - 1;
+      const lastTerm = event.entries.at(-1)?.term ?? 0;
+      this.#logEnds.set(node, { index: lastIndex, term: lastTerm });
     }
 
     // A node may learn a commit index before it has replaced its stale entries. It has none left
@@ -137,23 +138,25 @@ class PartialTraceMonitor implements TraceChecker {
     return new Map(requiredEvents.map(([rule, events]) => [rule, events.filter((event) => !this.#seen.has(event))]));
   }
 
+  /** Unlike the rules about logs, those about votes and leaders need no `recovered` line. */
   #checkElection(event: TraceEvent): RuleViolation | null {
-    const choose = (key: string, node: string): string => getOrCreate(this.#chosen, key, () => node);
     const { node } = event;
     if (event.event === 'send' && event.kind === 'vote' && event.granted === true) {
-      return checkSingleVote(node, event.term, event.to, choose(`${event.term} ${node}`, event.to));
+      const firstCandidate = getOrCreate(this.#votes, `${event.term} ${node}`, () => event.to);
+      return checkSingleVote(node, event.term, event.to, firstCandidate);
     }
     if (event.event !== 'role' || event.role !== 'leader') {
       return null;
     }
-    const leader = choose(`${event.term}`, node);
+    const leader = getOrCreate(this.#leaders, event.term, () => node);
     return leader === node ? null : checkElectionSafety(node, event.term, leader);
   }
 }
 
 /**
  * The clauses of an explanation that conclude something from the absence of an event, which proves
- * nothing in a partial trace.
+ * nothing in a partial trace. They are a tally of only the node's own vote, and everything from
+ * "although", "because" or "despite" on, unless it cites a second leader or vote that was traced.
  */
 const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(is also leader|already voted)).*/g;
 

@@ -1,6 +1,9 @@
 // Validates the configuration and the arguments of the public API, for callers without TypeScript
 // too. Each problem is a `bad-config` error that names the option, its value and a remedy. The
 // checks are written by hand, so that the library needs no dependency for them.
+//
+// A `check…` function throws if its value is invalid. A `resolve…` function does too, and returns
+// the value that the node will use.
 
 import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
@@ -76,8 +79,8 @@ export function resolveConfig(config: RaftConfig) {
     clientAddress: config.clientAddress ?? null,
     compaction: resolveCompaction(config.compaction),
     tls: config.tls === undefined ? null : loadTls(config.tls),
-    leaseClockDrift: validateDrift(config.leaseClockDrift ?? null, timing),
-    seed: validateSeed(config.seed ?? null),
+    leaseClockDrift: resolveDrift(config.leaseClockDrift ?? null, timing),
+    seed: resolveSeed(config.seed ?? null),
   };
 }
 
@@ -161,14 +164,8 @@ export function checkName(option: string, name: string): void {
 
 /** Returns `peers` as addresses by name. In a list, each address is also the node's name. */
 function resolveAddresses({ peers, self, join }: RaftConfig): Readonly<Record<NodeId, string>> {
-  const list: readonly string[] = Array.isArray(peers) ? peers : [];
-  const duplicate = list.find((peer, index) => list.indexOf(peer) !== index);
-  if (duplicate !== undefined) {
-    throw badConfig('peers', `invalid: duplicate ${formatValue(duplicate)}`, 'List each node only once.');
-  }
-
   const addresses = Array.isArray(peers)
-    ? Object.fromEntries(list.map((peer) => [peer, peer]))
+    ? addressesFromList(peers)
     : { ...(peers as Readonly<Record<NodeId, string>>) };
   if (typeof peers !== 'object' || Object.keys(addresses).length === 0) {
     throw badConfig('peers', 'empty', 'List the initial members. A joining node lists at least itself.');
@@ -183,6 +180,14 @@ function resolveAddresses({ peers, self, join }: RaftConfig): Readonly<Record<No
     );
   }
   return addresses;
+}
+
+function addressesFromList(peers: readonly string[]): Record<NodeId, string> {
+  const duplicate = peers.find((peer, index) => peers.indexOf(peer) !== index);
+  if (duplicate !== undefined) {
+    throw badConfig('peers', `invalid: duplicate ${formatValue(duplicate)}`, 'List each node only once.');
+  }
+  return Object.fromEntries(peers.map((peer) => [peer, peer]));
 }
 
 export function parseAddressOption(option: string, address: string): Address {
@@ -221,7 +226,7 @@ function resolveTiming(params: Partial<Timing> = {}): Timing {
  */
 const maxTimerMs = 0x7fff_ffff;
 
-function validateDrift(
+function resolveDrift(
   drift: number | null,
   { electionTimeoutMs: [minMs], heartbeatIntervalMs }: Timing,
 ): number | null {
@@ -242,7 +247,7 @@ function validateDrift(
   );
 }
 
-function validateSeed(seed: number | null): number | null {
+function resolveSeed(seed: number | null): number | null {
   const isSeed = seed === null || (isIntegerAtLeast(seed, 0) && seed <= 0xffff_ffff);
   check(isSeed, 'seed', seed, 'Pass an integer from 0 to 4294967295, or omit it.');
   return seed;
@@ -253,22 +258,31 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
     return null;
   }
   checkKeys('compaction', compaction, ['snapshotEvery', 'snapshotBytes', 'keptEntries', 'keptBytes']);
-  const { snapshotEvery, keptEntries, snapshotBytes = 1, keptBytes = 0 } = compaction;
-  for (const [name, value] of Object.entries({ snapshotEvery, snapshotBytes, keptEntries, keptBytes })) {
-    const min = name.startsWith('snapshot') ? 1 : 0;
-    check(isIntegerAtLeast(value, min), `compaction.${name}`, value, `Pass an integer >= ${min}.`);
+  const { snapshotEvery, snapshotBytes, keptEntries, keptBytes } = compaction;
+  checkInteger('compaction.snapshotEvery', snapshotEvery, { min: 1 });
+  if (snapshotBytes !== undefined) {
+    checkInteger('compaction.snapshotBytes', snapshotBytes, { min: 1 });
+  }
+  checkInteger('compaction.keptEntries', keptEntries, { min: 0 });
+  if (keptBytes !== undefined) {
+    checkInteger('compaction.keptBytes', keptBytes, { min: 0 });
   }
   return compaction;
+}
+
+function checkInteger(option: string, value: unknown, { min }: { readonly min: number }): void {
+  check(isIntegerAtLeast(value, min), option, value, `Pass an integer >= ${min}.`);
 }
 
 function checkStateMachine(machine: AnyStateMachine | undefined): void {
   if (machine === undefined) {
     return;
   }
-  const restoreMethod =
-    typeof machine === 'object' && machine !== null && 'restoreFrom' in machine ? 'restoreFrom' : 'restore';
-  for (const name of ['apply', 'snapshot', restoreMethod]) {
-    const method = (machine as unknown as Record<string, unknown> | null)?.[name];
+  // `Object` makes it safe to look up methods on null or a primitive.
+  const methods: Record<string, unknown> = Object(machine);
+  const isStreamed = typeof machine === 'object' && 'restoreFrom' in methods;
+  for (const name of ['apply', 'snapshot', isStreamed ? 'restoreFrom' : 'restore']) {
+    const method = methods[name];
     const remedy = 'A state machine must implement apply, snapshot and restore.';
     check(typeof method === 'function', `stateMachine.${name}`, method, remedy);
   }

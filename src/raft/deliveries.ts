@@ -69,11 +69,11 @@ export class Deliveries {
     let position = from;
     let hasEnded = false;
 
-    const check = (): void => this.#waiters.check();
+    const checkReaders = (): void => this.#waiters.check();
 
     const end = (): IteratorStep => {
       hasEnded = true;
-      signal?.removeEventListener('abort', check);
+      signal?.removeEventListener('abort', checkReaders);
       return { done: true, value: undefined };
     };
 
@@ -95,12 +95,12 @@ export class Deliveries {
       }
     };
 
-    signal?.addEventListener('abort', check, { once: true });
+    signal?.addEventListener('abort', checkReaders, { once: true });
     return {
       next: () => this.#waiters.until(poll),
       return: async () => {
         const result = end();
-        check();
+        checkReaders();
         return result;
       },
       [Symbol.asyncIterator]() {

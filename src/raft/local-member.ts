@@ -110,7 +110,7 @@ export class LocalMember {
     if (this.#starting !== null || this.#stopped) {
       throw alreadyStartedError();
     }
-    this.#starting = this.#start();
+    this.#starting = this.#startDriver();
     try {
       await this.#starting;
     } catch (error) {
@@ -119,7 +119,7 @@ export class LocalMember {
     }
   }
 
-  async #start(): Promise<void> {
+  async #startDriver(): Promise<void> {
     const { clock } = this.#ports;
     const positionCheck = new StoredPositionCheck(clock, this.#application.loadStoredPosition());
     this.#positionCheck = positionCheck;
@@ -204,6 +204,7 @@ export class LocalMember {
 
   /** Requests a leadership transfer or a membership change, and waits until `condition` holds. */
   async changeCluster(request: Request, condition: ClusterCondition, timeoutMs: number): Promise<void> {
+    // This throws if the node no longer accepts requests.
     this.#driverForRequest();
     // Do not resend a request that may have taken effect. That could start another leadership
     // transfer, and each one blocks writes for up to an election timeout.

@@ -17,7 +17,7 @@ import type { ProtocolConfig } from './protocol/state.ts';
 import type { BootInfo } from './storage/boot-record.ts';
 import { defaultSizes, FileStorage } from './storage/file-storage.ts';
 import { newId } from './storage/identity.ts';
-import { PeerTransport } from './transport/peer-transport.ts';
+import { PeerTransport, type PeerTransportSettings } from './transport/peer-transport.ts';
 
 /**
  * The default memory limit, in bytes, for pending requests, retained log entries and uncommitted
@@ -112,9 +112,9 @@ export async function assembleMember(
   config: ResolvedRaftConfig,
   { directory, ports, application, createEvents }: MemberWiring,
 ) {
-  const { self: id, clusterId, listen, address, addresses, clientAddress, timing, compaction } = config;
+  const { self: id, clusterId, timing, compaction } = config;
   const { clock, disk, network, step } = ports;
-  const random = ports.random ?? seededRandom(config.seed ?? Math.floor(nowMs(clock) * 1000) % 0x1_0000_0000);
+  const random = ports.random ?? seededRandom(config.seed ?? seedFromClock(clock));
 
   const { segmentBytes, ...limits } = { ...defaultLimits, ...ports.limits };
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
@@ -127,46 +127,48 @@ export async function assembleMember(
   );
   const { count: boot, initialMembers, directoryId, incarnationIds, cluster } = bootInfo;
 
-  const others = Object.entries(addresses).filter(([name]) => name !== id);
-  const transport = new PeerTransport(
-    clock,
-    network,
-    {
-      clusterId,
-      id,
-      boot,
-      listen,
-      address,
-      configuredAddresses: new Map(others),
-      clientAddress,
-      electionTimeoutMs: timing.electionTimeoutMs,
-    },
-    { directoryId, incarnationIds, ...cluster, saveCluster: (updated, done) => storage.saveCluster(updated, done) },
-  );
+  const transport = new PeerTransport(clock, network, transportSettings(config, boot), {
+    directoryId,
+    incarnationIds,
+    ...cluster,
+    saveCluster: (updated, done) => storage.saveCluster(updated, done),
+  });
 
-  const driver = new RaftDriver(
-    {
-      config: protocolConfig(config, initialMembers, cluster.logId === null ? newId(directoryRandom) : null, limits),
-      hasLog: cluster.logId !== null,
-      boot,
-      timing,
-      snapshotEvery: compaction?.snapshotEvery ?? null,
-      snapshotBytes: compaction?.snapshotBytes ?? defaultMemoryLimitBytes,
-      // One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a
-      // snapshot could be outdated before it has arrived.
-      maxChunkBytes: Math.min(64 * limits.chunkBytes, Math.max(limits.chunkBytes, 8 * defaultLimits.chunkBytes)),
-    },
-    {
-      clock,
-      random: random.fork(`${id} ${boot}`),
-      storage,
-      transport,
-      step,
-    },
-    application,
-    createEvents(boot),
-  );
+  const hasLog = cluster.logId !== null;
+  const newLogId = hasLog ? null : newId(directoryRandom);
+  const driverSettings = {
+    config: protocolConfig(config, initialMembers, newLogId, limits),
+    hasLog,
+    boot,
+    timing,
+    snapshotEvery: compaction?.snapshotEvery ?? null,
+    snapshotBytes: compaction?.snapshotBytes ?? defaultMemoryLimitBytes,
+    maxChunkBytes: maxChunkBytesFor(limits.chunkBytes),
+  };
+  const driverPorts = { clock, random: random.fork(`${id} ${boot}`), storage, transport, step };
+  const driver = new RaftDriver(driverSettings, driverPorts, application, createEvents(boot));
   return { driver, boot, initialMembers, transport };
+}
+
+/** Returns the low 32 bits of the time in microseconds. */
+function seedFromClock(clock: Clock): number {
+  return Math.floor(nowMs(clock) * 1000) % 0x1_0000_0000;
+}
+
+function transportSettings(config: ResolvedRaftConfig, boot: number): PeerTransportSettings {
+  const { self: id, clusterId, listen, address, addresses, clientAddress } = config;
+  const { electionTimeoutMs } = config.timing;
+  const configuredAddresses = new Map(Object.entries(addresses).filter(([name]) => name !== id));
+  return { clusterId, id, boot, listen, address, configuredAddresses, clientAddress, electionTimeoutMs };
+}
+
+/**
+ * One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a snapshot
+ * could be outdated before it has arrived. They grow up to 64-fold, and stop growing at 1 MiB.
+ */
+function maxChunkBytesFor(firstChunkBytes: number): number {
+  const ceilingBytes = Math.max(firstChunkBytes, 1024 * 1024);
+  return Math.min(64 * firstChunkBytes, ceilingBytes);
 }
 
 /**
@@ -184,6 +186,7 @@ export function configuredMembers({ join, addresses }: Pick<ResolvedRaftConfig, 
  */
 export function defaultProtocolConfig(self: NodeId, voters: readonly NodeId[]): ProtocolConfig {
   const { segmentBytes: _, ...limits } = defaultLimits;
+  // The caller brings its own transport, so the members need no addresses.
   const addresses = Object.fromEntries(voters.map((id) => [id, '']));
   const defaults = { join: false, timing: defaultTiming, compaction: defaultCompaction, leaseClockDrift: null };
   return protocolConfig({ self, addresses, ...defaults }, toVoters(addresses), null, limits);

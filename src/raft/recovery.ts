@@ -317,25 +317,29 @@ async function readState(from: Directory, { manifest, initialMembers }: Source):
     throw logFile.corruptionError(from.path, 0, 'has a boot record, but no log');
   }
 
-  async function* chunks(): AsyncGenerator<Uint8Array> {
-    let offset = 0;
-    let isLast = false;
-    while (!isLast) {
-      const chunk = await snapshots.read(snapshot?.index ?? 0, offset, chunkBytes);
-      assert(chunk !== null, 'the snapshot disappeared while it was being copied');
-      yield chunk.data;
-      isLast = chunk.last;
-      offset += chunk.data.length;
-    }
-  }
+  const chunks = () => readChunks(snapshots, snapshot);
   const state = { term: replay.image.term, snapshot, chunks, entries: entries === 'stale' ? [] : entries };
 
   const { lastIndex, lastTerm } = summarizeState(state, initialMembers);
   if (manifest === null || (manifest.lastIndex === lastIndex && manifest.lastTerm === lastTerm)) {
     return state;
   }
-  const problem = `lists entry ${manifest.lastIndex} of term ${manifest.lastTerm} as the last, but the log ends with entry ${lastIndex} of term ${lastTerm}`;
-  throw corruptBackupError(from.pathOf(manifestName), problem);
+  const listed = `entry ${manifest.lastIndex} of term ${manifest.lastTerm}`;
+  const actual = `entry ${lastIndex} of term ${lastTerm}`;
+  throw corruptBackupError(from.pathOf(manifestName), `lists ${listed} as the last, but the log ends with ${actual}`);
+}
+
+async function* readChunks(snapshots: SnapshotFiles, snapshot: SnapshotMeta | null): AsyncGenerator<Uint8Array> {
+  assert(snapshot !== null, 'there must be a snapshot to copy');
+  let offset = 0;
+  let isLast = false;
+  while (!isLast) {
+    const chunk = await snapshots.read(snapshot.index, offset, chunkBytes);
+    assert(chunk !== null, 'the snapshot disappeared while it was being copied');
+    yield chunk.data;
+    isLast = chunk.last;
+    offset += chunk.data.length;
+  }
 }
 
 async function storeBackup(
@@ -363,47 +367,53 @@ async function storeState(
   { term, snapshot, chunks, entries }: CopiedState,
 ): Promise<void> {
   const storage = new FileStorage(clock, disk, to.path, { isLocked: true });
-  const lastWrite = entries.length + 1;
-  let onDone: Callback<void> = () => {};
+  const writes = toLogWrites(term, snapshot, entries);
+
+  // The storage reports on writes through these events. They settle the wait for the log below.
+  let onLogStored: Callback<void> = () => {};
   const events = {
     onDurable: (write: number) => {
-      if (write === lastWrite) {
-        onDone(success(undefined));
+      if (write === writes.length) {
+        onLogStored(success(undefined));
       }
     },
-    onFailure: (error: ChaosError) => onDone(failure(error)),
+    onFailure: (error: ChaosError) => onLogStored(failure(error)),
   };
 
   await toPromise<RecoveredState>(clock, (done) => storage.open(events, done));
   try {
     if (snapshot !== null) {
       let offset = 0;
-      const store = async (data: Uint8Array, last: boolean): Promise<void> => {
+      const store = async ({ data, last }: { data: Uint8Array; last: boolean }): Promise<void> => {
         await toPromise<void>(clock, (done) => storage.receiveSnapshot({ snapshot, offset, data, last }, done));
         offset += data.length;
       };
       for await (const data of chunks()) {
-        await store(data, false);
+        await store({ data, last: false });
       }
-      await store(new Uint8Array(), true);
+      await store({ data: new Uint8Array(), last: true });
     }
 
-    // Write 1 starts the log after the snapshot, and each entry follows in a write of its own.
-    const restartAfter = snapshot === null ? null : { index: snapshot.index, term: snapshot.term };
-    const write = (number: number, fields: Partial<Write>): void => {
-      const defaults = { votedFor: null, restartAfter: null, truncateFrom: null, entries: [] };
-      storage.append({ write: number, term, ...defaults, ...fields });
-    };
     await toPromise<void>(clock, (done) => {
-      onDone = done;
-      write(1, { restartAfter });
-      for (const [index, entry] of entries.entries()) {
-        write(index + 2, { entries: [entry] });
+      onLogStored = done;
+      for (const write of writes) {
+        storage.append(write);
       }
     });
   } finally {
     await toPromise<void>(clock, (done) => storage.close(done));
   }
+}
+
+/** Write 1 starts the log after the snapshot, and each entry follows in a write of its own. */
+function toLogWrites(term: number, snapshot: SnapshotMeta | null, entries: readonly Entry[]): Write[] {
+  const restartAfter = snapshot === null ? null : { index: snapshot.index, term: snapshot.term };
+  const writes: Write[] = [{ write: 1, term, votedFor: null, restartAfter, truncateFrom: null, entries: [] }];
+  for (const entry of entries) {
+    const write = writes.length + 1;
+    writes.push({ write, term, votedFor: null, restartAfter: null, truncateFrom: null, entries: [entry] });
+  }
+  return writes;
 }
 
 function summarizeState({ snapshot, entries }: CopiedState, initialMembers: Configuration): Recovery {

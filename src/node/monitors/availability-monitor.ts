@@ -44,7 +44,7 @@ const noLeader: NodeId = '';
  * changes among serving members do not end that state.
  */
 export class AvailabilityMonitor {
-  readonly #check: (violation: RuleViolation) => void;
+  readonly #onViolation: (violation: RuleViolation) => void;
   readonly #nowMs: () => number;
   readonly #states = new Map<NodeId, State>();
   /**
@@ -102,12 +102,16 @@ export class AvailabilityMonitor {
    */
   readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
 
-  constructor(timing: NodeTiming, { nowMs, maxLatencyMs }: MonitorContext, check: (violation: RuleViolation) => void) {
+  constructor(
+    timing: NodeTiming,
+    { nowMs, maxLatencyMs }: MonitorContext,
+    onViolation: (violation: RuleViolation) => void,
+  ) {
     const { link, disk } = maxLatencyMs;
     const [electionMs] = timing.electionTimeoutMs;
     const { connectMs, idleMs: silenceMs } = linkTimeouts(timing.electionTimeoutMs);
     const slackMs = electionMs - timing.heartbeatIntervalMs;
-    this.#check = check;
+    this.#onViolation = onViolation;
     this.#maxElectionTimeoutMs = timing.electionTimeoutMs[1];
     this.#nowMs = nowMs;
 
@@ -138,7 +142,7 @@ export class AvailabilityMonitor {
     if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) {
       this.#serving.clear();
     }
-    this.#checkProgress();
+    this.#updateServing();
   }
 
   /** Adds the availability checks to the observer of a node that is starting. */
@@ -160,8 +164,8 @@ export class AvailabilityMonitor {
   #onStep(node: NodeId, { before, after, events, effects }: ObservedStep): void {
     const nowMs = this.#nowMs();
     this.#states.set(node, after);
-    const isConfigured = after.configurations !== before.configurations;
-    if (isConfigured) {
+    const hasNewConfiguration = after.configurations !== before.configurations;
+    if (hasNewConfiguration) {
       this.#lastEventsOf(node).configured = nowMs;
     }
     if (after.logStart.index > before.commitIndex) {
@@ -175,17 +179,17 @@ export class AvailabilityMonitor {
     this.#checkStepDown(node, before, after);
     this.#trackLeader(node, before, after);
 
-    if (isConfigured || nowMs - this.#lastCheckMs >= checkIntervalMs) {
-      this.#checkProgress();
+    if (hasNewConfiguration || nowMs - this.#lastCheckMs >= checkIntervalMs) {
+      this.#updateServing();
     }
   }
 
   #checkElectionTimeout(node: NodeId, before: State): void {
     if (before.role.name !== 'leader' && this.#isServing(node)) {
-      this.#report('spurious-election', node, `${node} has an election timeout in term ${before.term}`);
+      this.#reportWhileStable('spurious-election', node, `${node} has an election timeout in term ${before.term}`);
     }
     if (before.role.name === 'pre-candidate') {
-      this.#checkTimer(node, before);
+      this.#checkPrevoteWait(node, before);
     }
   }
 
@@ -208,7 +212,8 @@ export class AvailabilityMonitor {
   #checkStepDown(node: NodeId, before: State, after: State): void {
     const wasLeader = this.#leader?.node === node && before.role.name === 'leader' && before.term === this.#leader.term;
     if (wasLeader && after.role.name !== 'leader' && after.term === before.term && this.#isServing(node)) {
-      this.#report('spurious-election', node, `${node} steps down in term ${after.term} without a successor`);
+      const problem = `${node} steps down in term ${after.term} without a successor`;
+      this.#reportWhileStable('spurious-election', node, problem);
     }
   }
 
@@ -234,14 +239,15 @@ export class AvailabilityMonitor {
    * Checks that a pre-candidate's election timeout is within the configured range. Backoff does not
    * apply to pre-candidates.
    */
-  #checkTimer(node: NodeId, { term }: State): void {
+  #checkPrevoteWait(node: NodeId, { term }: State): void {
     const setMs = this.#timerStartMs.get(node) ?? 0;
     const waitedMs = Math.round(this.#nowMs() - setMs);
     if (waitedMs <= this.#maxElectionTimeoutMs + 1 || !this.#isHealthy(node, setMs)) {
       return;
     }
-    const sentence = `${node} waits ${waitedMs} ms for pre-votes, although the maximum election timeout is ${this.#maxElectionTimeoutMs} ms`;
-    this.#check({ rule: 'election-timer', nodes: [node], sentence, term });
+    const problem = `${node} waits ${waitedMs} ms for pre-votes`;
+    const sentence = `${problem}, although the maximum election timeout is ${this.#maxElectionTimeoutMs} ms`;
+    this.#onViolation({ rule: 'election-timer', nodes: [node], sentence, term });
   }
 
   /** Checks a sample of the messages between healthy members. They must arrive. */
@@ -265,9 +271,11 @@ export class AvailabilityMonitor {
     if (sample !== undefined && nowMs - sample.sentMs <= this.#maxCallLatencyMs) {
       return;
     }
-    if (sample !== undefined && this.#areTimeoutsLongEnough.heartbeats && this.#areConnected(from, to, sample.sentMs)) {
-      const sentence = `a message (${sample.kind}) from ${from} to ${to} has not arrived after ${Math.round(nowMs - sample.sentMs)} ms, although both nodes and their link are healthy`;
-      this.#check({ rule: 'stalled', nodes: [from, to], sentence });
+    if (sample !== undefined && this.#areTimeoutsLongEnough.heartbeats && this.#isLossless(from, to, sample.sentMs)) {
+      const waitedMs = Math.round(nowMs - sample.sentMs);
+      const problem = `a message (${sample.kind}) from ${from} to ${to} has not arrived after ${waitedMs} ms`;
+      const sentence = `${problem}, although both nodes and their link are healthy`;
+      this.#onViolation({ rule: 'stalled', nodes: [from, to], sentence });
     }
 
     // Only an urgent message can be the next sample, because others may wait for bandwidth.
@@ -295,8 +303,9 @@ export class AvailabilityMonitor {
       // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses
       // the sequence numbers and may resend an old one.
       if (error?.code === 'already-acknowledged' && route !== 'POST /broadcast') {
-        const sentence = `${route} on ${node} ${describeFailure(error)}, although the client had not acknowledged that message`;
-        this.#check({ rule: 'spurious-error', nodes: [node], sentence });
+        const problem = `${route} on ${node} ${describeFailure(error)}`;
+        const sentence = `${problem}, although the client had not acknowledged that message`;
+        this.#onViolation({ rule: 'spurious-error', nodes: [node], sentence });
       }
       if (error !== null && requestErrorCodes.includes(error.code)) {
         return;
@@ -305,9 +314,9 @@ export class AvailabilityMonitor {
       if (!isAdmin) {
         this.#checkCall(node, route, startMs, error);
       } else if (error !== null && isOnlyAdminCall) {
-        const mustSucceed = this.#isQuiescentSince(startMs) && this.#checkedFromMs(node) <= startMs;
+        const mustSucceed = this.#isQuiescentSince(startMs) && this.#servingSinceMs(node) <= startMs;
         if (mustSucceed) {
-          this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)}`);
+          this.#reportWhileStable('spurious-error', node, `${route} on ${node} ${describeFailure(error)}`);
         }
       }
       if (error !== null) {
@@ -319,6 +328,7 @@ export class AvailabilityMonitor {
   #beginAdminCall(): void {
     this.#admin.active++;
     if (this.#admin.active > 1) {
+      // The overlap lasts until the last of these calls ends.
       this.#admin.overlappedMs = Number.POSITIVE_INFINITY;
     }
   }
@@ -347,27 +357,31 @@ export class AvailabilityMonitor {
     const mustRetry =
       error !== null && retriedCodes.includes(error.code) && (error.definite || route.startsWith('GET'));
     if (mustRetry && elapsedMs < requestTimeoutMs - 1 && this.#isHealthy(node, startMs)) {
-      const sentence = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms, although it could be retried for ${requestTimeoutMs} ms`;
-      this.#check({ rule: 'spurious-error', nodes: [node], sentence });
+      const problem = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`;
+      const sentence = `${problem}, although it could be retried for ${requestTimeoutMs} ms`;
+      this.#onViolation({ rule: 'spurious-error', nodes: [node], sentence });
     }
 
-    const fromMs = this.#checkedFromMs(node);
+    const servingSinceMs = this.#servingSinceMs(node);
+    const wasAlwaysServing = servingSinceMs <= startMs;
     const wasLarge = this.#lastLargeMessageMs >= startMs - this.#maxCallLatencyMs;
     const hasQueued = wasLarge || this.#lastOverloadMs >= startMs;
-    const isLate = !hasQueued && nowMs - Math.max(fromMs, startMs) > this.#maxCallLatencyMs;
+    const waitedWhileServingMs = nowMs - Math.max(servingSinceMs, startMs);
+    const isLate = !hasQueued && waitedWhileServingMs > this.#maxCallLatencyMs;
     if (error === null) {
-      if (isLate && fromMs <= startMs) {
-        this.#report('stalled', node, `${route} on ${node} takes ${elapsedMs} ms`);
+      if (isLate && wasAlwaysServing) {
+        this.#reportWhileStable('stalled', node, `${route} on ${node} takes ${elapsedMs} ms`);
       }
       return;
     }
 
     // A request sent before the cluster was stable may have been lost. But after a definite
     // failure, the library should have retried it.
-    const isExpected =
-      (hasQueued && elapsedMs >= requestTimeoutMs - 1) || (wasLarge && error.code === 'leadership-lost');
-    if ((fromMs <= startMs && !isExpected) || (isLate && error.definite)) {
-      this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`);
+    const hasTimedOutInQueue = hasQueued && elapsedMs >= requestTimeoutMs - 1;
+    const isExpected = hasTimedOutInQueue || (wasLarge && error.code === 'leadership-lost');
+    if ((wasAlwaysServing && !isExpected) || (isLate && error.definite)) {
+      const problem = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`;
+      this.#reportWhileStable('spurious-error', node, problem);
     }
   }
 
@@ -381,16 +395,16 @@ export class AvailabilityMonitor {
     if (!isPlanned) {
       this.#serving.clear();
     }
-    this.#checkProgress();
+    this.#updateServing();
   }
 
   /** Whether a leadership transfer to this node is bound to succeed. */
   #canTakeOver(node: NodeId): boolean {
-    const since = this.#nowMs();
+    const nowMs = this.#nowMs();
     return (
       this.#areTimeoutsLongEnough.elections &&
       this.#isServing(node) &&
-      [...this.#serving.keys()].every((other) => other === node || this.#isLinked(node, other, since))
+      [...this.#serving.keys()].every((other) => other === node || this.#isLinked(node, other, nowMs))
     );
   }
 
@@ -398,10 +412,11 @@ export class AvailabilityMonitor {
    * Recomputes which members are healthy, connected to the leader and caught up, and whether they
    * form a majority.
    */
-  #checkProgress(): void {
+  #updateServing(): void {
     const nowMs = this.#nowMs();
     this.#lastCheckMs = nowMs;
-    const { node: leader = noLeader, term = 0 } = this.#leader ?? {};
+    const leader = this.#leader?.node ?? noLeader;
+    const term = this.#leader?.term;
     const state = this.#states.get(leader);
     const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
     const isReachable = (node: NodeId) =>
@@ -448,40 +463,54 @@ export class AvailabilityMonitor {
 
     if (isLeader || match === state.log.last) {
       this.#lagging.delete(node);
-      return;
+    } else {
+      this.#checkLaggingFollower(node, follower, state);
     }
-    const progress = follower === undefined ? '' : progressKey(follower);
+  }
+
+  /** Reports a follower that is behind, and has not come closer to the leader for too long. */
+  #checkLaggingFollower(node: NodeId, follower: Progress | undefined, { config, term }: State): void {
+    const nowMs = this.#nowMs();
+    const progress = follower === undefined ? 'untracked' : progressKey(follower);
     const lag = this.#lagging.get(node);
     if (lag?.progress !== progress) {
       this.#lagging.set(node, { progress, sinceMs: nowMs });
     } else if (nowMs - lag.sinceMs > this.#maxCallLatencyMs + this.#recoveryMs) {
-      const sentence = `${state.config.id} is leader of term ${state.term}, but follower ${node} has made no progress for ${Math.round(nowMs - lag.sinceMs)} ms, although it is behind and both nodes and their link are healthy`;
-      this.#check({ rule: 'stalled', nodes: [state.config.id, node], sentence, term: state.term });
+      const stalledMs = Math.round(nowMs - lag.sinceMs);
+      const sentence =
+        `${config.id} is leader of term ${term}, but follower ${node} has made no progress for ${stalledMs} ms, ` +
+        'although it is behind and both nodes and their link are healthy';
+      this.#onViolation({ rule: 'stalled', nodes: [config.id, node], sentence, term });
     }
   }
 
-  #report(rule: RuleViolation['rule'], node: NodeId, problem: string): void {
+  #reportWhileStable(rule: RuleViolation['rule'], node: NodeId, problem: string): void {
     const forMs = Math.round(this.#nowMs() - this.#stableSinceMs);
     const serving = [...this.#serving.keys()].sort().join(' ');
     const sentence = `${problem}, although a majority has been healthy and connected to its leader for ${forMs} ms (healthy now: ${serving})`;
-    this.#check({ rule, nodes: [node], sentence });
+    this.#onViolation({ rule, nodes: [node], sentence });
   }
 
   /**
    * The time since which the node has been serving in a stable cluster, or Infinity if it is not.
    */
-  #checkedFromMs(node: NodeId): number {
+  #servingSinceMs(node: NodeId): number {
     return Math.max(this.#stableSinceMs, this.#serving.get(node) ?? Number.POSITIVE_INFINITY);
   }
 
   #isServing(node: NodeId): boolean {
-    return this.#checkedFromMs(node) <= this.#nowMs();
+    return this.#servingSinceMs(node) <= this.#nowMs();
   }
 
+  /**
+   * Whether a node or link has been healthy since `sinceMs`. One without faults is healthy from
+   * `startupMs` on.
+   */
   #isHealthy(key: string, sinceMs: number): boolean {
     return (this.#healthyFromMs.get(key) ?? startupMs) <= sinceMs;
   }
 
+  /** Whether both nodes and their link have been healthy since `sinceMs`. */
   #isLinked(first: NodeId, other: NodeId, sinceMs: number): boolean {
     return (
       this.#isHealthy(first, sinceMs) &&
@@ -491,7 +520,7 @@ export class AvailabilityMonitor {
   }
 
   /** Whether no message between the two nodes could legitimately have been lost since `sinceMs`. */
-  #areConnected(first: NodeId, other: NodeId, sinceMs: number): boolean {
+  #isLossless(first: NodeId, other: NodeId, sinceMs: number): boolean {
     const isSettled = (node: NodeId): boolean => {
       const state = this.#states.get(node);
       const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
@@ -560,8 +589,11 @@ function describeFailure({ code, definite }: RaftError): string {
 function isWindowFull(state: State, { progress }: Leader, serving: ReadonlyMap<NodeId, unknown>): boolean {
   const { maxInflightMessages, id: self } = state.config;
   return latestConfiguration(state).some(({ id }, index) => {
-    const { mode, match = 0 } = progress[index] ?? {};
-    const isFull = mode?.name === 'replicate' && mode.inflight >= maxInflightMessages;
-    return id !== self && serving.has(id) && isFull && state.log.last - match > maxInflightMessages;
+    const follower = progress[index];
+    if (id === self || !serving.has(id) || follower?.mode.name !== 'replicate') {
+      return false;
+    }
+    const missingEntries = state.log.last - follower.match;
+    return follower.mode.inflight >= maxInflightMessages && missingEntries > maxInflightMessages;
   });
 }

@@ -142,12 +142,12 @@ export class ProtocolMonitor {
   }
 
   #recordSentVote(from: NodeId, to: NodeId, voteTerm: number): void {
-    const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
+    const sender = this.#states.get(from);
     // If the sender already has a vote in this term, record that vote first. It may be a
     // candidate's vote for itself, which appears in no message. Granting a second vote would
     // otherwise go unnoticed.
-    if (term === voteTerm && votedFor !== null) {
-      this.#history.recordVote(from, votedFor, term);
+    if (sender?.term === voteTerm && sender.votedFor !== null) {
+      this.#history.recordVote(from, sender.votedFor, voteTerm);
     }
     this.#history.recordVote(from, to, voteTerm);
   }
@@ -199,7 +199,8 @@ export class ProtocolMonitor {
     if (after.log !== before.log) {
       this.#checkLog(node, before, after);
     }
-    if (after.logStart.index > before.commitIndex) {
+    const hasInstalledSnapshot = after.logStart.index > before.commitIndex;
+    if (hasInstalledSnapshot) {
       this.#checkSnapshotBoundary(node, after);
     }
 
@@ -248,21 +249,25 @@ export class ProtocolMonitor {
     });
     this.#history.check(checkVoteQuorum(node, term, voters, [before, after].map(latestConfiguration)));
     this.#history.recordElection(node, term, new StateLog(after));
+    this.#checkEarlierLeases(node, term);
+  }
 
-    // The lease of every earlier leader must have expired, by that leader's own clock.
+  /** Checks that the lease of every earlier leader has expired, by that leader's own clock. */
+  #checkEarlierLeases(node: NodeId, term: number): void {
     for (const [other, { role, term: earlier, commitIndex }] of this.#states) {
       if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart) {
         continue;
       }
-      const nowMs = this.#clocks.get(other)?.() ?? Number.POSITIVE_INFINITY;
-      if (nowMs < (role.leaseUntilMs ?? 0)) {
+      const nowMs = this.#clocks.get(other)?.();
+      if (nowMs !== undefined && role.leaseUntilMs !== null && nowMs < role.leaseUntilMs) {
         this.#history.check(overlappingLeaseViolation(other, earlier, node, term));
       }
     }
   }
 
   #hasStoredVote(node: NodeId, { durableWrite }: State): boolean {
-    return durableWrite >= (this.#voteWrites.get(node) ?? 0);
+    const voteWrite = this.#voteWrites.get(node);
+    return voteWrite === undefined || durableWrite >= voteWrite;
   }
 
   #nodesWhere(predicate: (state: State, node: NodeId) => boolean): NodeId[] {
@@ -328,6 +333,7 @@ export class ProtocolMonitor {
    */
   #checkEntries(node: NodeId, before: State | null, after: State): void {
     const log = new StateLog(after);
+    // New entries are at the end, so walk back to the first one that was there before.
     for (let index = after.log.last; index >= after.log.first; index--) {
       const entry = after.log.get(index);
       const isOld = before !== null && index >= before.log.first && index <= before.log.last;
@@ -437,7 +443,8 @@ export class ProtocolMonitor {
    */
   #checkOpenSessions(node: NodeId, { log, commitIndex, config, applied }: State): void {
     const { index: checkedIndex, open } = this.#sessions;
-    if (checkedIndex >= commitIndex || checkedIndex < log.first - 1) {
+    const isNextEntryCompacted = checkedIndex + 1 < log.first;
+    if (checkedIndex >= commitIndex || isNextEntryCompacted) {
       return;
     }
 

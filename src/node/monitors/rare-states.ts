@@ -2,7 +2,7 @@ import type { NoticeCode } from '../../raft/notices.ts';
 import { isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Event } from '../../raft/protocol/events.ts';
 import type { Entry, NodeId } from '../../raft/protocol/messages.ts';
-import type { Role, State } from '../../raft/protocol/state.ts';
+import type { Leader, Role, State } from '../../raft/protocol/state.ts';
 
 /** A single step taken by a node, along with the latest state of every node. */
 export interface NodeStep {
@@ -13,6 +13,11 @@ export interface NodeStep {
 }
 
 type IsReached = (step: NodeStep) => boolean;
+
+/** A rare state that is reached if the node is leader after the step, and `predicate` holds. */
+function onLeader(predicate: (leader: Leader, config: State['config']) => boolean): IsReached {
+  return ({ after }) => after.role.name === 'leader' && predicate(after.role, after.config);
+}
 
 /**
  * Situations, such as a split vote, that have exposed bugs in Raft implementations but that many
@@ -43,25 +48,27 @@ const rareStates = {
     'a leader removes itself': ({ node, after }) => after.role.name === 'leader' && !isMember(node, after),
     'a leader transfers leadership': ({ before, after }) =>
       asLeader(after)?.transfer?.timeoutNowSent === true && !asLeader(before)?.transfer?.timeoutNowSent,
-    'new members catch up in several rounds': ({ after }) => (asLeader(after)?.change?.rounds ?? 0) > 1,
-    'a leader serves reads under a lease': ({ after }) => (asLeader(after)?.leaseUntilMs ?? 0) > 0,
-    'a leader reaches the in-flight message limit': ({ after }) =>
-      asLeader(after)?.progress.some(
-        ({ mode }) => mode.name === 'replicate' && mode.inflight >= after.config.maxInflightMessages,
-      ) === true,
-    'a leader reaches the uncommitted bytes limit': ({ after }) =>
-      (asLeader(after)?.uncommittedBytes ?? 0) > after.config.maxUncommittedBytes,
+    'new members catch up in several rounds': onLeader(({ change }) => change !== null && change.rounds > 1),
+    'a leader serves reads under a lease': onLeader(({ leaseUntilMs }) => leaseUntilMs !== null && leaseUntilMs > 0),
+    'a leader reaches the in-flight message limit': onLeader(({ progress }, { maxInflightMessages }) =>
+      progress.some(({ mode }) => mode.name === 'replicate' && mode.inflight >= maxInflightMessages),
+    ),
+    'a leader reaches the uncommitted bytes limit': onLeader(
+      ({ uncommittedBytes }, { maxUncommittedBytes }) => uncommittedBytes > maxUncommittedBytes,
+    ),
     'a follower rejects entries because its log conflicts': ({ before, after }) => {
       const previous = asLeader(before)?.progress;
       const current = asLeader(after)?.progress;
       // `progress` has one item per member, in configuration order, so items are comparable only if
       // the configuration is unchanged.
-      if (previous === undefined || latestConfiguration(before) !== latestConfiguration(after)) {
+      if (
+        previous === undefined ||
+        current === undefined ||
+        latestConfiguration(before) !== latestConfiguration(after)
+      ) {
         return false;
       }
-      return (
-        current?.some(({ next, mode }, index) => mode.name === 'probe' && next < (previous[index]?.next ?? 0)) === true
-      );
+      return current.some(({ next, mode }, index) => mode.name === 'probe' && next < previous[index]!.next);
     },
     'a follower receives a snapshot in several chunks': ({ before, after }) => {
       const previous = receivedBytes(before.role);
@@ -137,10 +144,10 @@ export const allRareStates = [
 export class StateCoverage {
   readonly #reached = new Set<RareState>();
   /**
-   * For each node that discarded a torn write at startup, its last log index after recovery. Null
-   * until its first protocol step.
+   * For each node that discarded a torn write at startup, its last log index after recovery. It is
+   * `recovering` until the node's first protocol step.
    */
-  readonly #tornWriteIndexes = new Map<NodeId, number | null>();
+  readonly #tornWriteIndexes = new Map<NodeId, number | 'recovering'>();
   /** The rare Raft scenarios (coverage targets) that no node has reached yet. */
   readonly #unreached = Object.entries(rareStates).map(([part, states]) => ({
     part: part as StateCategory,
@@ -163,7 +170,7 @@ export class StateCoverage {
    */
   onRestart(node: NodeId, last: State, recovered: State): void {
     const tornIndex = this.#tornWriteIndexes.get(node);
-    if (tornIndex === null) {
+    if (tornIndex === 'recovering') {
       this.#tornWriteIndexes.set(node, recovered.log.last);
     } else if (tornIndex !== undefined && last.durableIndex > tornIndex) {
       this.#reached.add(otherStates.afterTornWrite);
@@ -181,7 +188,7 @@ export class StateCoverage {
     }
     this.#reached.add(otherStates.tornWrite);
     if (!this.#tornWriteIndexes.has(node)) {
-      this.#tornWriteIndexes.set(node, null);
+      this.#tornWriteIndexes.set(node, 'recovering');
     }
   }
 
@@ -224,7 +231,7 @@ function isChanged(part: StateCategory, before: State, after: State): boolean {
   return after[part] !== before[part];
 }
 
-function asLeader({ role }: State): (Role & { readonly name: 'leader' }) | null {
+function asLeader({ role }: State): Leader | null {
   return role.name === 'leader' ? role : null;
 }
 
@@ -251,7 +258,8 @@ function overwrittenEntries({ before, after }: NodeStep): readonly { readonly en
     return [];
   }
   const overwritten: { entry: Entry; index: number }[] = [];
-  for (let index = before.log.last; index > Math.max(before.commitIndex, before.log.first - 1); index--) {
+  const firstUncommitted = Math.max(before.commitIndex + 1, before.log.first);
+  for (let index = before.log.last; index >= firstUncommitted; index--) {
     const entry = before.log.get(index);
     if (index <= after.log.last && after.log.get(index) === entry) {
       break;

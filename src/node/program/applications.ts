@@ -184,7 +184,7 @@ async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncG
 function scramble(bytes: Uint8Array, key: number): Uint8Array {
   const changed = bytes.slice();
   for (let offset = 0; offset < bytes.length; offset += 16) {
-    changed[offset] = (bytes[offset] ?? 0) ^ key;
+    changed[offset] = bytes[offset]! ^ key;
   }
   return changed;
 }
@@ -282,6 +282,7 @@ class DeliveryConsumer implements StateAccess {
   async consume(): Promise<void> {
     try {
       for (;;) {
+        // If the next message has been compacted, continue from a copy of another node's state.
         await this.#applyAll().catch((error: RaftError) => {
           if (error.code !== 'compacted') {
             throw error;
@@ -337,7 +338,8 @@ class DeliveryConsumer implements StateAccess {
       throw unknownResultError(position, missingResultReason);
     };
     const limit = { timeoutMs: deadlineMs - nowMs(this.#context.ports.clock), onTimeout };
-    return this.#waiters.until(() => this.#context.state.position >= position || null, limit);
+    const trueOnceApplied = () => (this.#context.state.position >= position ? true : null);
+    return this.#waiters.until(trueOnceApplied, limit);
   }
 
   /**
@@ -355,10 +357,12 @@ class DeliveryConsumer implements StateAccess {
         ...Object.values(this.#raft.status().clientAddresses),
         ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),
       ];
+
       for (const address of new Set(addresses)) {
         const response = await fetchState(clock, client, address);
-        const copy = (response?.body ?? null) as { readonly position?: number; readonly state?: Snapshot } | null;
-        if (copy?.state === undefined || (copy.position ?? 0) <= state.position) {
+        const copy = response?.body as StateCopy | null | undefined;
+        // The body of an error response has no `state`.
+        if (copy?.state === undefined || copy.position <= state.position) {
           continue;
         }
         state.restore(encodeSnapshot(copy.state));
@@ -369,6 +373,12 @@ class DeliveryConsumer implements StateAccess {
       await sleep(clock, copyRetryDelayMs);
     }
   }
+}
+
+/** The body of a successful `GET /state`. */
+interface StateCopy {
+  readonly position: number;
+  readonly state: Snapshot;
 }
 
 const missingResultReason = "this node did not apply the message in time, or replaced its state with a peer's copy";

@@ -154,6 +154,7 @@ const staleAddresses: AddressBug = {
   // the peer had when the cluster was created.
   plant: ({ node, members }) => {
     const selfHost = members.find(({ name }) => name === node)?.host;
+    // If this node has moved to a peer's original address, it must not connect to itself there.
     const originalHost = (name: string): string => (name === selfHost ? `${name}.invalid` : name);
     return members.map(({ name, host }) => ({ name, host: name === node ? host : originalHost(name) }));
   },

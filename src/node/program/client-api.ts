@@ -17,7 +17,7 @@ import {
   readBarrier,
   rejection,
 } from './api-context.ts';
-import { type Change, encodeCommand, isScalar, type MicroOperation, type ProcedureCall } from './commands.ts';
+import { type Change, encodeCommand, isScalar, type MicroOperation } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';
 import { decodeSnapshot } from './node-state.ts';
 import { procedures } from './procedures.ts';
@@ -75,6 +75,11 @@ async function handleRequest(
   }
 }
 
+/** The fields of a request's JSON body, which each route must validate. */
+function fieldsOf(body: unknown): Readonly<Record<string, unknown>> {
+  return (body ?? {}) as Record<string, unknown>;
+}
+
 function badRequest(message: string): ApiResponse {
   return rejection(400, 'bad-request', message);
 }
@@ -129,7 +134,7 @@ const changeMembers: Route = async ({ raft }, { body }) => {
 
 /** `POST /transfer` responds once this node is following the new leader. */
 const transfer: Route = async ({ raft }, { body }) => {
-  const to = (body as { to?: unknown } | null | undefined)?.to;
+  const { to } = fieldsOf(body);
   if (typeof to !== 'string') {
     return badRequest('expected {"to":"n2"}');
   }
@@ -153,7 +158,7 @@ const openSession: Route = async ({ raft }) => {
  * message up to that number. It defaults to `number - 1`.
  */
 const broadcast: Route = async ({ messages }, { body }) => {
-  const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;
+  const { message, session, number, acknowledged } = fieldsOf(body);
   if (typeof message !== 'string' || !message.isWellFormed()) {
     return badRequest('expected {"message":"..."} with a well-formed string');
   }
@@ -203,25 +208,25 @@ const read: Route = async (context, { path }) => {
 };
 
 const write: Route = async (context, { body }) => {
-  const { key, value } = (body ?? {}) as { key?: unknown; value?: unknown };
+  const { key, value } = fieldsOf(body);
   if (typeof key !== 'string' || !isScalar(value)) {
     return badRequest('expected {"key":"...","value":...} with a string, number, boolean or null');
   }
-  return await change(context, { f: 'write', key, value });
+  return await replicateChange(context, { f: 'write', key, value });
 };
 
 /** `POST /cas` sets the key to `to` if its value is `from`. */
 const cas: Route = async (context, { body }) => {
-  const { key, from, to } = (body ?? {}) as { key?: unknown; from?: unknown; to?: unknown };
+  const { key, from, to } = fieldsOf(body);
   if (typeof key !== 'string' || !isScalar(from) || !isScalar(to)) {
     const expected = 'expected {"key":"...","from":...,"to":...} with strings, numbers, booleans or null';
     return badRequest(expected);
   }
-  return await change(context, { f: 'cas', key, from, to });
+  return await replicateChange(context, { f: 'cas', key, from, to });
 };
 
 /** Replicates a write or a compare-and-set, and responds once this node has applied it. */
-async function change({ messages }: ApiContext, update: Change & { readonly key: string }) {
+async function replicateChange({ messages }: ApiContext, update: Change & { readonly key: string }) {
   const { result } = await messages.apply(encodeCommand({ kind: 'change', change: update }));
   const isExpected = result.kind === 'mismatch' || result.kind === 'done';
   assert(isExpected, () => `unexpected result for this message: ${JSON.stringify(result)}`);
@@ -232,7 +237,7 @@ async function change({ messages }: ApiContext, update: Change & { readonly key:
 
 /** `POST /txn` executes a transaction, and returns its operations with the values read. */
 const transact: Route = async (context, { body }) => {
-  const operations = (body as { operations?: unknown } | null | undefined)?.operations;
+  const { operations } = fieldsOf(body);
   if (!isTransaction(operations)) {
     return badRequest('expected {"operations":[["append","key",value],["w","key",value],["r","key",null],...]}');
   }
@@ -282,7 +287,7 @@ function isMicroOperation(value: unknown): value is MicroOperation {
 
 /** `POST /call` runs a stored procedure. */
 const call: Route = async (context, { body }) => {
-  const { procedure: name, key = '', argument = null } = (body ?? {}) as Partial<Record<keyof ProcedureCall, unknown>>;
+  const { procedure: name, key = '', argument = null } = fieldsOf(body);
   const procedure = typeof name === 'string' && Object.hasOwn(procedures, name) ? procedures[name] : undefined;
   if (procedure === undefined) {
     return badRequest(`expected a procedure: ${Object.keys(procedures).join(', ')}`);

@@ -60,11 +60,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   const state = new NodeState();
   const onFatalError = (error: Error): void => {
-    // Log the stack trace, if there is one, to help locate a bug. Errors caused by the environment,
-    // such as a full disk, have none, so only their message is logged.
-    const { stack = '' } = error.cause instanceof Error ? error.cause : error;
-    const [stackFrames = ''] = /(\n\s+at .*)+$/.exec(stack) ?? [];
-    ports.log(`stopped: ${error.message}${stackFrames}`);
+    ports.log(`stopped: ${error.message}${stackFramesOf(error)}`);
     ports.exit(error);
   };
 
@@ -107,6 +103,16 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   };
 }
 
+/**
+ * Returns the `at …` lines of an error's stack trace, which help to locate a bug. Errors caused by
+ * the environment, such as a full disk, have none.
+ */
+function stackFramesOf(error: Error): string {
+  const { stack } = error.cause instanceof Error ? error.cause : error;
+  const frames = stack?.match(/(\n\s+at .*)+$/);
+  return frames ? frames[0] : '';
+}
+
 /** Pads each message with a random number of bytes. Empty messages stay empty. */
 function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSettings, boot: number): StateAccess {
   if (paddingBytes === 0) {
@@ -124,16 +130,16 @@ function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSe
   };
 }
 
-function raftConfig({ node, members, dataDirectory, timing, ...rest }: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
-  const { clusterId, seed, compaction } = rest;
+function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
+  const { node, members, dataDirectory, timing, clusterId, seed, compaction } = settings;
   const { leaseClockDrift = null, ...params } = timing;
-  const { host = node } = members.find(({ name }) => name === node) ?? {};
+  const localHost = members.find(({ name }) => name === node)?.host ?? node;
   return {
     peers: Object.fromEntries(members.map(({ name, host }) => [name, formatAddress({ host, port: peerPort })])),
     self: node,
     path: dataDirectory,
     listen: formatAddress({ host: wildcardAddress, port: peerPort }),
-    clientAddress: formatAddress({ host, port: clientPort }),
+    clientAddress: formatAddress({ host: localHost, port: clientPort }),
     params,
     leaseClockDrift,
     clusterId,

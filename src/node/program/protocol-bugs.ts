@@ -130,39 +130,51 @@ const hastyMembership: ProtocolBug = {
  */
 function skipJointConsensus({ state, effects }: Transition, joint: Configuration): Transition {
   const settled = finalConfiguration(joint);
-  const replaceJoint = (entries: readonly Entry[]): readonly Entry[] =>
-    entries.map((entry) =>
-      entry.kind === 'configuration' && entry.configuration === joint ? { ...entry, configuration: settled } : entry,
-    );
+  const swap = { joint, settled };
 
-  const isMember = (node: string): boolean => settled.some(({ id }) => id === node);
-  const role =
-    state.role.name === 'leader'
-      ? { ...state.role, progress: state.role.progress.filter((_, index) => isMember(joint[index]?.id ?? '')) }
-      : state.role;
+  let { role } = state;
+  if (role.name === 'leader') {
+    // `progress` is in the order of the members.
+    const progress = role.progress.filter((_, index) => settled.some(({ id }) => id === joint[index]?.id));
+    role = { ...role, progress };
+  }
 
-  const { log } = state;
+  const { last } = state.log;
+  const log = state.log.truncate(last).append(swapInEntries(state.log.slice(last, last), swap));
+  const configurations = state.configurations.with(-1, { index: last, configuration: settled });
   return {
-    state: {
-      ...state,
-      role,
-      log: log.truncate(log.last).append(replaceJoint(log.slice(log.last, log.last))),
-      configurations: state.configurations.with(-1, { index: log.last, configuration: settled }),
-    },
-    effects: effects.flatMap((effect): Effect[] => {
-      if (effect.type === 'configure') {
-        return [{ ...effect, configuration: settled }];
-      }
-      if (effect.type === 'persist') {
-        return [{ ...effect, write: { ...effect.write, entries: replaceJoint(effect.write.entries) } }];
-      }
-      if (effect.type !== 'send' || effect.message.kind !== 'append-entries') {
-        return [effect];
-      }
-      const message = { ...effect.message, entries: replaceJoint(effect.message.entries) };
-      return isMember(effect.to) ? [{ ...effect, message }] : [];
-    }),
+    state: { ...state, role, log, configurations },
+    effects: effects.flatMap((effect) => swapInEffect(effect, swap)),
   };
+}
+
+/** A joint configuration, and the final one that takes its place. */
+interface ConfigurationSwap {
+  readonly joint: Configuration;
+  readonly settled: Configuration;
+}
+
+function swapInEntries(entries: readonly Entry[], { joint, settled }: ConfigurationSwap): readonly Entry[] {
+  return entries.map((entry) =>
+    entry.kind === 'configuration' && entry.configuration === joint ? { ...entry, configuration: settled } : entry,
+  );
+}
+
+/** Returns the changed effect, or none if it would send entries to a removed member. */
+function swapInEffect(effect: Effect, swap: ConfigurationSwap): Effect[] {
+  if (effect.type === 'configure') {
+    return [{ ...effect, configuration: swap.settled }];
+  }
+  if (effect.type === 'persist') {
+    const write = { ...effect.write, entries: swapInEntries(effect.write.entries, swap) };
+    return [{ ...effect, write }];
+  }
+  if (effect.type === 'send' && effect.message.kind === 'append-entries') {
+    const message = { ...effect.message, entries: swapInEntries(effect.message.entries, swap) };
+    const isToMember = swap.settled.some(({ id }) => id === effect.to);
+    return isToMember ? [{ ...effect, message }] : [];
+  }
+  return [effect];
 }
 
 /**
@@ -316,7 +328,7 @@ function markAllUnresponsive(state: State, voters: readonly string[]): State {
   }
   const members = latestConfiguration(state).map(({ id }) => id);
   const isSilent = role.progress.some(({ missedQuorumChecks }, index) => {
-    const member = members[index] ?? '';
+    const member = members[index]!;
     return missedQuorumChecks > 0 && member !== config.id && voters.includes(member);
   });
   if (!isSilent) {

@@ -60,7 +60,8 @@ export class StoredState {
     }
 
     for (const { position, payload, end } of readRecords(bytes)) {
-      if (stored.#endOffset === 0) {
+      const isFirstRecord = stored.#endOffset === 0;
+      if (isFirstRecord) {
         state.restore(payload);
       } else {
         state.apply({ position, payload });
@@ -70,7 +71,7 @@ export class StoredState {
     }
     assert(stored.#endOffset > 0, () => `${stored.#path} must start with a full copy of the state`);
 
-    const file = await stored.#open();
+    const file = await stored.#reopenFile();
     // A crash may have left a partial record at the end of the file, so truncate after the last
     // complete one.
     await toPromise<void>(clock, (done) => file.truncate(stored.#endOffset, done));
@@ -102,7 +103,7 @@ export class StoredState {
     await toPromise<void>(clock, (done) => disk.rename(tempPath, this.#path, done));
     await toPromise<void>(clock, (done) => disk.syncDirectory(directory, done));
 
-    await this.#open();
+    await this.#reopenFile();
     this.#endOffset = record.length;
     this.position = position;
     onDurable?.(position);
@@ -113,7 +114,7 @@ export class StoredState {
     await this.#writing;
   }
 
-  async #open(): Promise<DiskFile> {
+  async #reopenFile(): Promise<DiskFile> {
     const { clock, disk } = this.#options;
     const before = this.#file;
     if (before !== null) {
@@ -148,6 +149,7 @@ export class StoredState {
 const writer = new ByteWriter(16 * 1024);
 
 function encodeRecord(position: number, payload: Uint8Array): Uint8Array {
+  // The zero reserves the place of the checksum, which is filled in afterwards (little-endian).
   const record = writer.clear().u32(0).u53(position).bytes(payload).finish();
   new DataView(record.buffer, record.byteOffset).setUint32(0, checksum(record, checksumBytes), true);
   return record;
@@ -170,4 +172,5 @@ function* readRecords(bytes: Uint8Array): Generator<DeliveredMessage & { readonl
 }
 
 const checksumBytes = 4;
+/** The checksum, the position (u53) and the payload's length (u32). */
 const headerBytes = checksumBytes + 8 + 4;

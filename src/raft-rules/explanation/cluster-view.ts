@@ -82,11 +82,17 @@ export class ClusterView {
    */
   replicasOf(index: number, term: number): string[] {
     const hasEntry = ({ name, log, durable, commit }: NodeView): boolean => {
-      if (!this.isExact && (this.#accepted.get(name)?.index ?? 0) >= index) {
+      const acknowledgedIndex = this.#accepted.get(name)?.index ?? 0;
+      if (!this.isExact && acknowledgedIndex >= index) {
         return true;
       }
       const entry = log.get(index);
-      return entry === undefined ? commit >= index : entry.term === term && (durable >= index || !this.isExact);
+      if (entry === undefined) {
+        // The view drops old entries, and those that a leader's snapshot replaces.
+        return commit >= index;
+      }
+      const countsAsStored = durable >= index || !this.isExact;
+      return entry.term === term && countsAsStored;
     };
     return this.nodes.filter(hasEntry).map(({ name }) => name);
   }
@@ -177,7 +183,9 @@ export class ClusterView {
     }
 
     if (event.kind === 'vote' && event.granted === true) {
-      node.votesFor.set(event.term, (node.votesFor.get(event.term) ?? new Set()).add(event.from));
+      const voters = node.votesFor.get(event.term) ?? new Set();
+      voters.add(event.from);
+      node.votesFor.set(event.term, voters);
     }
     // Ignore late responses to earlier prevote requests, as the protocol does.
     if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1) {
@@ -197,7 +205,8 @@ export class ClusterView {
 
   /**
    * Returns the first index up to `upTo` at which the node's log and the leader's log have
-   * different terms, or null if there is none.
+   * different terms, or null if there is none. Advances `node.matchedIndex`, so that the next call
+   * need not compare the same entries again.
    */
   findConflict(node: NodeView, leader: NodeView, upTo: number): number | null {
     for (let index = Math.max(node.matchedIndex, upTo - maxEntries) + 1; index <= upTo; index++) {
@@ -224,9 +233,10 @@ export class ClusterView {
     }
 
     // Each item of `terms` begins a run of entries with the same term.
-    for (const [offset, [from, entryTerm]] of terms.entries()) {
-      const until = terms[offset + 1]?.[0] ?? last + 1;
-      for (let index = Math.max(from, 1, last - maxEntries + 1); index < until; index++) {
+    const oldestKept = Math.max(1, last - maxEntries + 1);
+    for (const [run, [runStart, entryTerm]] of terms.entries()) {
+      const nextRunStart = terms[run + 1]?.[0] ?? last + 1;
+      for (let index = Math.max(runStart, oldestKept); index < nextRunStart; index++) {
         if (node.log.get(index)?.term !== entryTerm) {
           node.log.set(index, this.#entry(index, entryTerm));
         }

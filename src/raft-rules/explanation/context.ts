@@ -67,11 +67,18 @@ export class ExplanationContext {
       return '';
     }
 
-    const missing = this.cited.all.find(
-      ({ index }) => index > node.commit && (this.committedNs.get(index) ?? Number.POSITIVE_INFINITY) < sinceNs,
-    );
+    const missing = this.cited.all.find(({ index }) => {
+      const committedNs = this.committedNs.get(index);
+      return index > node.commit && committedNs !== undefined && committedNs < sinceNs;
+    });
     if (missing === undefined) {
       return '';
+    }
+
+    const missed = `entry ${missing.index} was committed before the read began`;
+    const clause = `, although its commit index is ${node.commit} and ${missed}`;
+    if (node.role !== 'leader') {
+      return clause;
     }
 
     let newest = node;
@@ -80,10 +87,6 @@ export class ExplanationContext {
         newest = other;
       }
     }
-    const staleLeaderNote =
-      node.role === 'leader'
-        ? `; it still acts as leader, although ${newest.name} is leader of term ${newest.term}`
-        : '';
-    return `, although its commit index is ${node.commit} and entry ${missing.index} was committed before the read began${staleLeaderNote}`;
+    return `${clause}; it still acts as leader, although ${newest.name} is leader of term ${newest.term}`;
   }
 }

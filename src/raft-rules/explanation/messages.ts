@@ -5,6 +5,9 @@
 // An explanation has room for few steps. So each has a `priority`, from 1 (essential, such as a
 // second vote in a term) to 6 (routine, such as a heartbeat), and repetitive ones share a
 // `groupKey`.
+//
+// A traced message's `index` is null if it refers to no entry. That counts as index 0, the place
+// before the first entry.
 
 import { formatDuration } from '../../base/format.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
@@ -123,7 +126,8 @@ function deliveredStep(
  */
 function lostStep(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): ExplanationStep {
   const priority = kind.startsWith('request-') ? 3 : description.priority;
-  const groupKey = `${description.groupKey ?? `${kind} ${from} ${to}`} lost`;
+  const group = description.groupKey ?? `${kind} ${from} ${to}`;
+  const groupKey = `${group} lost`;
   const text = `${description.text}: message lost`;
   return { ...description, timeNs, kind: 'lost', nodes: [to], from, text, priority, groupKey };
 }
@@ -168,11 +172,10 @@ function describeMessage(context: ExplanationContext, sender: NodeView, message:
       return { text: `${from} responds to the requests forwarded by ${to}`, priority: 6 };
     case 'forward-read':
       return { text: `${from} requests a read index from ${to}`, priority: 6 };
-    case 'read-index':
-      return {
-        text: `${from} sends ${to} ${index === null ? 'a read index rejection' : `read index ${index}`}`,
-        priority: 6,
-      };
+    case 'read-index': {
+      const response = index === null ? 'a read index rejection' : `read index ${index}`;
+      return { text: `${from} sends ${to} ${response}`, priority: 6 };
+    }
     default:
       return { text: `${from} sends ${to} a message: ${kind}`, priority: 6 };
   }
@@ -206,8 +209,9 @@ function describeAppend(
   if (entries === 0) {
     return { text: `${from} sends ${to} a heartbeat`, priority: 6, groupKey: `heartbeat ${from} ${to}` };
   }
-  const isCited = cited.primary.some((entry) => entry.index <= last && entry.index > last - entries);
-  return { text: `${from} sends ${to} ${formatEntryRange(last - entries + 1, last)}`, priority: isCited ? 2 : 5 };
+  const first = last - entries + 1;
+  const isCited = cited.primary.some((entry) => entry.index >= first && entry.index <= last);
+  return { text: `${from} sends ${to} ${formatEntryRange(first, last)}`, priority: isCited ? 2 : 5 };
 }
 
 /**
@@ -224,8 +228,10 @@ function describeRejection(
   const followerTerm = log.get(prevIndex)?.term;
   const leaderTerm = leader?.log.get(prevIndex)?.term;
 
+  const isLeaderDeposed = leader !== undefined && (leader.term < term || leader.role !== 'leader');
   let reason = `does not have entry ${prevIndex}`;
-  if (prevIndex === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader'))) {
+  // A follower rejects a message of an earlier term with index 0.
+  if (prevIndex === 0 || isLeaderDeposed) {
     reason = `is already in term ${term}`;
   } else if (prevIndex > last) {
     reason += `, because its log ends at ${last}`;
@@ -297,7 +303,9 @@ function findAckDiscrepancy(
   if (conflictIndex === null) {
     return null;
   }
-  return `it has entry ${conflictIndex} of term ${sender.log.get(conflictIndex)?.term} instead of term ${leader.log.get(conflictIndex)?.term}`;
+  const followerTerm = sender.log.get(conflictIndex)?.term;
+  const leaderTerm = leader.log.get(conflictIndex)?.term;
+  return `it has entry ${conflictIndex} of term ${followerTerm} instead of term ${leaderTerm}`;
 }
 
 /**
@@ -314,11 +322,11 @@ function describeFalseAck(
   const cited = context.cited.primary.filter((entry) => entry.index <= (index ?? 0));
 
   // Every key must be marked as mentioned, so this cannot stop at the first new one.
-  const isFirstMention = [null, ...cited]
-    .map((entry) => context.isFirstMention(`false ${from} ${term} ${entry?.index}`))
-    .includes(true);
+  const termKey = `false ${from} ${term}`;
+  const keys = [termKey, ...cited.map((entry) => `${termKey} ${entry.index}`)];
+  const newKeys = keys.filter((key) => context.isFirstMention(key));
   const text = `${description.text}, although ${reason}`;
-  if (isFirstMention) {
+  if (newKeys.length > 0) {
     return { text, priority: 1, isViolation: true };
   }
   return { text, priority: 3, isViolation: true, groupKey: `false ${from} ${to}` };

@@ -49,7 +49,7 @@ export class RaftExplainer implements TraceExplainer {
    * The time at which each node reached a majority of prevotes. Includes only nodes that have not
    * yet started an election.
    */
-  readonly #electable = new Map<string, number>();
+  readonly #electableSinceNs = new Map<string, number>();
   #nowNs = 0;
 
   /**
@@ -80,7 +80,7 @@ export class RaftExplainer implements TraceExplainer {
       this.#context.startedNs.set(node.name, timeNs);
       // A node cannot start an election while it is down, so forget when it reached a majority of
       // prevotes.
-      this.#electable.delete(node.name);
+      this.#electableSinceNs.delete(node.name);
     } else {
       this.#checkElectionStarts(node);
     }
@@ -117,15 +117,19 @@ export class RaftExplainer implements TraceExplainer {
       this.#acknowledged.set(`${index} ${term}`, pair);
     }
 
-    const node = this.#context.view.node(completion?.node ?? invocation.node ?? '');
+    const nodeName = completion?.node ?? invocation.node;
+    const node = nodeName ? this.#context.view.node(nodeName) : undefined;
     if (node === undefined || invocation.f === 'deliveries') {
       return '';
     }
     if (isRead(invocation)) {
       return this.#context.describeStaleRead(node, invocation.time ?? 0);
     }
-    const violations = entries.map(({ index, term }) => this.#context.describeMissingQuorum(index, term));
-    return violations.includes('') ? '' : (violations[0] ?? '');
+    const [firstCopy] = entries;
+    if (firstCopy === undefined || replicated.length > 0) {
+      return '';
+    }
+    return this.#context.describeMissingQuorum(firstCopy.index, firstCopy.term);
   }
 
   /** Reports the messages that never arrived. */
@@ -194,10 +198,11 @@ export class RaftExplainer implements TraceExplainer {
     } else if (role === 'pre-candidate') {
       const text = `${name} times out and requests pre-votes`;
       this.#emitEvent(name, text, { priority: 3, groupKey: `prevotes of ${name}`, election: 'pre-vote' });
+    } else if (node.role === 'leader' && term > node.term) {
+      this.#emitEvent(name, `${name} steps down: it has seen term ${term}`, { priority: 2, isViolation: false });
     } else if (node.role === 'leader') {
-      const reason = term > node.term ? `: it has seen term ${term}` : '';
-      const violation = reason === '' ? this.#stepDownViolation(node, time) : '';
-      this.#emitEvent(name, `${name} steps down${reason}${violation}`, { priority: 2, isViolation: violation !== '' });
+      const violation = this.#stepDownViolation(node, time);
+      this.#emitEvent(name, `${name} steps down${violation}`, { priority: 2, isViolation: violation !== '' });
     } else if (leader !== null) {
       this.#emitEvent(name, `${name} follows ${leader} in term ${term}`, { priority: 4 });
     }
@@ -216,17 +221,18 @@ export class RaftExplainer implements TraceExplainer {
       prevotesFor.size > 0 &&
       this.#context.view.isMajority([name, ...prevotesFor], node);
     if (!isElectable) {
-      this.#electable.delete(name);
+      this.#electableSinceNs.delete(name);
       return;
     }
 
-    const sinceNs = this.#electable.get(name);
+    const sinceNs = this.#electableSinceNs.get(name);
     if (sinceNs === undefined) {
-      this.#electable.set(name, this.#nowNs);
+      this.#electableSinceNs.set(name, this.#nowNs);
       return;
     }
     if (this.#nowNs - sinceNs > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
-      const text = `${name} does not start an election in term ${term + 1}, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
+      const violation = `, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
+      const text = `${name} does not start an election in term ${term + 1}${violation}`;
       this.#emitEvent(name, text, { priority: 1, isViolation: true });
     }
   }
@@ -343,7 +349,9 @@ export class RaftExplainer implements TraceExplainer {
   #explainTruncation(node: NodeView, after: number): void {
     const { name, last, commit, log } = node;
     const cited = this.#context.cited.all.filter(({ index, term }) => index > after && log.get(index)?.term === term);
-    const acknowledged = cited.flatMap(({ index, term }) => this.#acknowledged.get(`${index} ${term}`) ?? [])[0];
+    const acknowledged = cited
+      .map(({ index, term }) => this.#acknowledged.get(`${index} ${term}`))
+      .find((pair) => pair !== undefined);
     let loss = '';
     if (commit > after) {
       loss = `, although it had committed them up to ${commit}`;

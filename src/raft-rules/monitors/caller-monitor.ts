@@ -85,6 +85,8 @@ export class CallerMonitor {
         }
       }
     }
+
+    // No request ID is negative, so -1 means that the node has not used any.
     const highestId = this.#incarnations.get(node)?.highestId ?? -1;
     this.#incarnations.set(node, {
       steps: 0,
@@ -189,15 +191,14 @@ export class CallerMonitor {
       };
     }
 
-    const message = fingerprintOf(request.payload);
-    this.#adjustAllowedDeliveries(message, 1);
+    const fingerprint = fingerprintOf(request.payload);
+    this.#adjustAllowedDeliveries(fingerprint, 1);
     return (result) => {
       if (result.ok) {
-        this.#check(
-          checkAckDelivered(node, result.position, this.#isDeliveredAt(result.position, message, request.stamp)),
-        );
+        const isDelivered = this.#isDeliveredAt(result.position, fingerprint, request.stamp);
+        this.#check(checkAckDelivered(node, result.position, isDelivered));
       } else if (result.definite) {
-        this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
+        this.#useAllowedDelivery(node, fingerprint);
       }
     };
   }
@@ -211,12 +212,13 @@ export class CallerMonitor {
    * Whether the message was delivered at this position. Payloads are not compared for session
    * messages, because they may differ between retries.
    */
-  #isDeliveredAt(position: number, message: number, stamp: SessionStamp | null): boolean {
+  #isDeliveredAt(position: number, fingerprint: number, stamp: SessionStamp | null): boolean {
     const delivered = this.#delivered[position - 1];
     if (stamp === null) {
-      return delivered === message;
+      return delivered === fingerprint;
     }
-    return delivered !== undefined && (this.#sessionPositions.get(sessionKey(stamp)) ?? position) === position;
+    const recordedPosition = this.#sessionPositions.get(sessionKey(stamp));
+    return delivered !== undefined && (recordedPosition === undefined || recordedPosition === position);
   }
 
   beforeApply(node: NodeId): void {
@@ -236,13 +238,19 @@ export class CallerMonitor {
     return getOrCreate(this.#applications, node, () => ({ persistedPosition: 0, hasFailed: false }));
   }
 
+  /** Counts a delivery or a definite failure. Each broadcast may end in only one of the two. */
+  #useAllowedDelivery(node: NodeId, fingerprint: number): void {
+    const isOverdrawn = this.#adjustAllowedDeliveries(fingerprint, -1) < 0;
+    this.#check(checkRejectedNotDelivered(node, isOverdrawn));
+  }
+
   /** Adjusts how many more times a message may be delivered, and returns the new count. */
-  #adjustAllowedDeliveries(message: number, delta: number): number {
-    const allowed = (this.#allowedDeliveries.get(message) ?? 0) + delta;
+  #adjustAllowedDeliveries(fingerprint: number, delta: number): number {
+    const allowed = (this.#allowedDeliveries.get(fingerprint) ?? 0) + delta;
     if (allowed === 0) {
-      this.#allowedDeliveries.delete(message);
+      this.#allowedDeliveries.delete(fingerprint);
     } else {
-      this.#allowedDeliveries.set(message, allowed);
+      this.#allowedDeliveries.set(fingerprint, allowed);
     }
     return allowed;
   }
@@ -252,9 +260,9 @@ export class CallerMonitor {
     if (this.#delivered[position - 1] !== undefined) {
       return;
     }
-    const message = fingerprintOf(payload);
-    this.#delivered[position - 1] = message;
-    this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
+    const fingerprint = fingerprintOf(payload);
+    this.#delivered[position - 1] = fingerprint;
+    this.#useAllowedDelivery(node, fingerprint);
 
     const entry = index >= log.first && index <= log.last ? log.get(index) : null;
     if (entry?.kind !== 'message' || entry.stamp === null) {
@@ -281,11 +289,10 @@ export class CallerMonitor {
       return;
     }
 
-    const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
     // A read that arrived during the leader's lease needs no confirmation, because no other node
     // can have been leader at that time. This holds even if the read was served after the lease
     // expired.
-    if (arrival.nowMs < Math.max(...leases)) {
+    if (hasLeaseAt(before, arrival.nowMs) || hasLeaseAt(after, arrival.nowMs)) {
       return;
     }
     // If there is no newer leader, the read is correct even without confirmation.
@@ -318,6 +325,10 @@ export class CallerMonitor {
     const tracked = trackedRequests(after);
     return [...incarnation.waiting].some((requestId) => !tracked.has(requestId));
   }
+}
+
+function hasLeaseAt({ role }: State, timeMs: number): boolean {
+  return role.name === 'leader' && role.leaseUntilMs !== null && timeMs < role.leaseUntilMs;
 }
 
 /** Explains why a waiting caller will never get a response. Returns null if no caller is stuck. */

@@ -20,10 +20,10 @@ export class LivenessMonitor {
   readonly #node: NodeId;
   readonly #check: (violation: RuleViolation) => void;
   /**
-   * The last time that a leader was heard, on the node's clock. Null after an election timeout,
-   * undefined before the first step.
+   * The last time that a leader was heard, on the node's clock. Null after an election timeout.
    */
-  #lastLeaderContactMs: number | null | undefined;
+  #lastLeaderContactMs: number | null = null;
+  #isFirstStep = true;
   /**
    * The nodes that have granted a prevote since the last election timeout, and a vote in the
    * current term.
@@ -44,7 +44,8 @@ export class LivenessMonitor {
 
   stepped(step: ObservedStep): void {
     const { before, after, events, effects } = step;
-    if (this.#lastLeaderContactMs === undefined) {
+    if (this.#isFirstStep) {
+      this.#isFirstStep = false;
       this.#lastLeaderContactMs = before.lastContactMs;
     }
 
@@ -64,7 +65,7 @@ export class LivenessMonitor {
     }
 
     for (const effect of effects) {
-      for (const reply of responsesIn(effect)) {
+      for (const reply of clientRepliesIn(effect)) {
         this.#checkOutcome(reply, step);
       }
     }
@@ -111,14 +112,14 @@ export class LivenessMonitor {
     if (leaderMessageKinds.has(message.kind) && message.term >= before.term) {
       this.#lastLeaderContactMs = event.nowMs;
     }
-    if (isResponse(message) && message.term === after.term && before.role.name === 'leader') {
+    if (isFollowerResponse(message) && message.term === after.term && before.role.name === 'leader') {
       this.#responders.add(from);
     }
   }
 
   #checkReaction(event: Event, step: ObservedStep): void {
     if (event.type === 'timeout' && event.timer === 'election') {
-      this.#checkQuorumCheck(step);
+      this.#checkLeaderTimeout(step);
     }
     if (event.type !== 'receive') {
       return;
@@ -145,10 +146,11 @@ export class LivenessMonitor {
     { before, after, effects }: ObservedStep,
   ): void {
     const { config, role } = before;
-    const lastContactMs = this.#lastLeaderContactMs ?? Number.NEGATIVE_INFINITY;
-    const hasLeader =
-      config.checkQuorum && (role.name === 'leader' || nowMs - lastContactMs < config.minElectionTimeoutMs);
-    const isDisruptive = hasLeader && !(message.kind === 'request-vote' && message.transfer);
+    const lastContactMs = this.#lastLeaderContactMs;
+    const hasRecentContact = lastContactMs !== null && nowMs - lastContactMs < config.minElectionTimeoutMs;
+    const hasLeader = config.checkQuorum && (role.name === 'leader' || hasRecentContact);
+    const isTransfer = message.kind === 'request-vote' && message.transfer;
+    const isDisruptive = hasLeader && !isTransfer;
 
     const isGranted = effects.some(
       (effect) => effect.type === 'send' && 'granted' in effect.message && effect.message.granted,
@@ -158,16 +160,13 @@ export class LivenessMonitor {
       this.#report('spurious-election', after, `grants ${from} a ${voteKind}, although it has a leader`);
     }
     if (!isGranted && !isDisruptive && deservesVote(before, from, message)) {
-      this.#report(
-        'spurious-rejection',
-        after,
-        `denies ${from} a ${voteKind}, although it has neither a leader nor a more up-to-date log`,
-      );
+      const problem = `denies ${from} a ${voteKind}, although it has neither a leader nor a more up-to-date log`;
+      this.#report('spurious-rejection', after, problem);
     }
   }
 
   /** Checks that a leader steps down at its timeout if, and only if, it has lost its majority. */
-  #checkQuorumCheck({ before, after }: ObservedStep): void {
+  #checkLeaderTimeout({ before, after }: ObservedStep): void {
     if (before.role.name !== 'leader') {
       return;
     }
@@ -176,20 +175,14 @@ export class LivenessMonitor {
 
     if (after.role.name !== 'leader') {
       if (hasQuorum) {
-        this.#report(
-          'spurious-election',
-          after,
-          'steps down, although a majority has responded since its last quorum check',
-        );
+        const problem = 'steps down, although a majority has responded since its last quorum check';
+        this.#report('spurious-election', after, problem);
       }
     } else if (after.role.transfer !== null) {
       this.#report('stalled', after, 'still blocks requests for a leadership transfer after an election timeout');
     } else if (this.#failedQuorumChecks > 2 && before.config.checkQuorum) {
-      this.#report(
-        'stalled',
-        after,
-        `stays leader, although no majority has responded in ${this.#failedQuorumChecks} election timeouts`,
-      );
+      const problem = `stays leader, although no majority has responded in ${this.#failedQuorumChecks} election timeouts`;
+      this.#report('stalled', after, problem);
     }
   }
 
@@ -224,11 +217,12 @@ export class LivenessMonitor {
    * Commits would stall (dissertation, section 4.2.1).
    */
   #checkPromotion({ before, after }: ObservedStep, role: Leader): void {
-    const isAppended = (after.configurations.at(-1)?.index ?? 0) > Math.max(before.log.last, role.termStart);
+    const configurationIndex = after.configurations.at(-1)!.index;
+    const isAppendedByThisLeader = configurationIndex > Math.max(before.log.last, role.termStart);
     const lagging = latestConfiguration(after).find(
       (member, index) => member.role === 'incoming' && member.id !== this.#node && role.progress[index]?.match === 0,
     );
-    if (isAppended && lagging !== undefined) {
+    if (isAppendedByThisLeader && lagging !== undefined) {
       this.#report('stalled', after, `promotes ${lagging.id} to voter before it has caught up`);
     }
   }
@@ -238,15 +232,12 @@ export class LivenessMonitor {
     const members = latestConfiguration(state);
     const ahead = role.progress.findIndex(({ round }) => round > role.round);
     if (ahead >= 0) {
-      this.#report(
-        'current-term',
-        state,
-        `counts a response from ${members[ahead]?.id} for a heartbeat round that has not begun`,
-      );
+      const problem = `counts a response from ${members[ahead]?.id} for a heartbeat round that has not begun`;
+      this.#report('current-term', state, problem);
     }
 
     // This is the first entry that the leader could commit by counting the current members.
-    const next = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)?.index ?? 0);
+    const next = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)!.index);
     if (next <= log.last && hasMajority(members, replicasAt(state, role, next))) {
       this.#report('stalled', state, `does not commit entry ${next}, although it knows that a majority has stored it`);
     }
@@ -258,11 +249,8 @@ export class LivenessMonitor {
   /** Checks that a leader whose whole log is committed has done all that was waiting for that. */
   #checkIdleLeader(state: State, role: Leader): void {
     if (role.uncommittedBytes !== 0) {
-      this.#report(
-        'stalled',
-        state,
-        `counts ${role.uncommittedBytes} uncommitted bytes, although its whole log is committed`,
-      );
+      const problem = `counts ${role.uncommittedBytes} uncommitted bytes, although its whole log is committed`;
+      this.#report('stalled', state, problem);
     }
     if (latestConfiguration(state).some(({ role }) => role !== 'voter' && role !== 'learner')) {
       this.#report('stalled', state, 'has committed a joint configuration, but does not leave it');
@@ -271,11 +259,8 @@ export class LivenessMonitor {
       this.#report('stalled', state, 'stays leader, although it has committed its own removal from the voters');
     }
     if (role.transfer?.timeoutNowSent === false && replicasAt(state, role, state.log.last).includes(role.transfer.to)) {
-      this.#report(
-        'stalled',
-        state,
-        `does not send TimeoutNow to ${role.transfer.to}, although that node has caught up`,
-      );
+      const problem = `does not send TimeoutNow to ${role.transfer.to}, although that node has caught up`;
+      this.#report('stalled', state, problem);
     }
   }
 
@@ -298,11 +283,8 @@ export class LivenessMonitor {
       before.draining === null;
     const isOutcomeKnown = reply.code === 'leadership-lost' ? hasSameLeader : !indefiniteCodes.includes(reply.code);
     if (isOutcomeKnown) {
-      this.#report(
-        'spurious-error',
-        after,
-        `reports an unknown outcome (${reply.code}) for a request, although the outcome can be determined`,
-      );
+      const problem = `reports an unknown outcome (${reply.code}) for a request, although the outcome can be determined`;
+      this.#report('spurious-error', after, problem);
     }
   }
 
@@ -312,6 +294,7 @@ export class LivenessMonitor {
 }
 
 const leaderMessageKinds: ReadonlySet<Message['kind']> = new Set(['append-entries', 'commit', 'install-snapshot']);
+/** The errors that may leave a request's outcome unknown, even though the leader is the same. */
 const indefiniteCodes = ['transfer-failed', 'session-expired', 'already-acknowledged'];
 
 type VoteRequest = Extract<Message, { kind: 'request-prevote' | 'request-vote' }>;
@@ -337,8 +320,9 @@ function replicasAt(leader: State, { progress }: Leader, index: number): NodeId[
 }
 
 /** Whether a message is a follower's response that counts in its leader's quorum check. */
-function isResponse(message: Message): boolean {
+function isFollowerResponse(message: Message): boolean {
   if (message.kind === 'append-rejected') {
+    // A rejection with index 0 responds to a message of an earlier term.
     return message.prevLogIndex > 0;
   }
   return message.kind === 'append-accepted' || message.kind === 'snapshot-ack';
@@ -348,7 +332,7 @@ function isVoter(state: State): boolean {
   return latestConfiguration(state).some(({ id, role }) => id === state.config.id && role !== 'learner');
 }
 
-function responsesIn(effect: Effect): readonly RequestReply[] {
+function clientRepliesIn(effect: Effect): readonly RequestReply[] {
   if (effect.type === 'reply') {
     return [effect.reply];
   }

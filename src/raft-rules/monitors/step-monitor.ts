@@ -40,9 +40,10 @@ export class StepMonitor {
   readonly #unsynced: { readonly write: number; lastIndex: number }[] = [];
   /**
    * The last log index that is durable, derived from the node's writes rather than from its own
-   * bookkeeping. Null before the first step.
+   * bookkeeping.
    */
-  #durableIndex: number | null = null;
+  #durableIndex = 0;
+  #isFirstStep = true;
   #isDiskCheckDue = true;
   /**
    * How many more snapshots trigger a comparison of the log on disk with the one in memory. They
@@ -72,6 +73,11 @@ export class StepMonitor {
 
   stepped(step: ObservedStep): void {
     const { before, after, events } = step;
+    if (this.#isFirstStep) {
+      this.#isFirstStep = false;
+      // The whole log has just been read from disk.
+      this.#durableIndex = before.log.last;
+    }
     this.#trackEffects(step);
     this.#checkDurableIndex(step);
     this.#checkDisk(step);
@@ -91,15 +97,18 @@ export class StepMonitor {
       return;
     }
     if (after.term === this.#transferTerm) {
-      this.#check(checkNoLeaseAfterTransfer(this.#node, after.term, (after.role.leaseUntilMs ?? 0) > 0));
+      const hasLease = after.role.leaseUntilMs !== null && after.role.leaseUntilMs > 0;
+      this.#check(checkNoLeaseAfterTransfer(this.#node, after.term, hasLease));
     }
-    if (before.role.name === 'leader' && before.term === after.term && latestIndex(after) > latestIndex(before)) {
-      this.#check(checkSingleConfigChange(this.#node, after.term, after.configurations.length - 1));
+    const wasLeader = before.role.name === 'leader' && before.term === after.term;
+    if (wasLeader && latestConfigurationIndex(after) > latestConfigurationIndex(before)) {
+      // Only the first configuration is committed.
+      const uncommittedCount = after.configurations.length - 1;
+      this.#check(checkSingleConfigChange(this.#node, after.term, uncommittedCount));
     }
   }
 
   #trackEffects({ before, after, events, effects }: ObservedStep): void {
-    this.#durableIndex ??= before.log.last;
     for (const effect of effects) {
       if (effect.type === 'persist') {
         this.#trackWrite(effect.write);
@@ -122,14 +131,15 @@ export class StepMonitor {
 
   /** Works out where the log ends after a write. Truncated entries no longer count as durable. */
   #trackWrite({ write, restartAfter, truncateFrom, entries }: (Effect & { type: 'persist' })['write']): void {
-    const last = this.#unsynced.at(-1)?.lastIndex ?? this.#durableIndex ?? 0;
-    const retainedIndex = truncateFrom === null ? (restartAfter?.index ?? last) : truncateFrom - 1;
+    const last = this.#unsynced.at(-1)?.lastIndex ?? this.#durableIndex;
+    let retainedIndex = restartAfter?.index ?? last;
     if (truncateFrom !== null) {
+      retainedIndex = truncateFrom - 1;
       this.#isDiskCheckDue = true;
       this.#snapshotsToCheck = 2;
     }
     if (retainedIndex < last) {
-      this.#durableIndex = Math.min(this.#durableIndex ?? 0, retainedIndex);
+      this.#durableIndex = Math.min(this.#durableIndex, retainedIndex);
       for (const earlier of this.#unsynced) {
         earlier.lastIndex = Math.min(earlier.lastIndex, retainedIndex);
       }
@@ -145,7 +155,7 @@ export class StepMonitor {
     if (after.durableIndex <= before.durableIndex) {
       return;
     }
-    const stored = Math.max(this.#durableIndex ?? 0, after.snapshot?.index ?? 0);
+    const stored = Math.max(this.#durableIndex, after.snapshot?.index ?? 0);
     this.#check(checkDurableIndex(this.#node, after.durableIndex, stored));
   }
 
@@ -173,9 +183,8 @@ export class StepMonitor {
       if (offset === 0) {
         this.#snapshotSender = event.from;
       }
-      this.#check(
-        checkSingleSnapshotSender(this.#node, snapshot.index, this.#snapshotSender ?? event.from, event.from),
-      );
+      const firstSender = this.#snapshotSender ?? event.from;
+      this.#check(checkSingleSnapshotSender(this.#node, snapshot.index, firstSender, event.from));
       return;
     }
   }
@@ -274,6 +283,6 @@ function isVoter({ configurations, config }: State): boolean {
   );
 }
 
-function latestIndex({ configurations }: State): number {
+function latestConfigurationIndex({ configurations }: State): number {
   return configurations.at(-1)?.index ?? 0;
 }

@@ -14,6 +14,9 @@ import type {
 } from '../trace.ts';
 import { TracedLog } from './traced-log.ts';
 
+/** Boots are numbered from 1, so no line matches a node with this one, and none is checked. */
+const suspendedBoot = 0;
+
 /**
  * Detects Raft rule violations in the nodes' traces.
  *
@@ -57,7 +60,7 @@ export class TraceMonitor {
     }
     const node = this.#nodes.get(name);
     if (node !== undefined) {
-      node.boot = 0;
+      node.boot = suspendedBoot;
     }
   }
 
@@ -89,9 +92,7 @@ export class TraceMonitor {
         this.#onSend(node, event);
         return;
       case 'receive':
-        if (event.kind === 'append-accepted' && event.term === node.term) {
-          node.accepted.set(event.from, Math.max(event.index ?? 0, node.accepted.get(event.from) ?? 0));
-        }
+        this.#onReceive(node, event);
         return;
       case 'start':
       case 'recovered':
@@ -115,7 +116,7 @@ export class TraceMonitor {
       members,
       newMembers: members,
       isLeader: false,
-      isElected: false,
+      hasUncheckedElection: false,
       durable: index,
       commit: log.start,
       accepted: new Map(),
@@ -168,7 +169,11 @@ export class TraceMonitor {
   #onRoleChange(node: TracedNode, { role, term }: RoleTrace): void {
     const isLeader = role === 'leader';
     const wasLeaderOfTerm = node.isLeader && node.term === term;
-    node.isElected = isLeader && (node.isElected || !wasLeaderOfTerm);
+    if (!isLeader) {
+      node.hasUncheckedElection = false;
+    } else if (!wasLeaderOfTerm) {
+      node.hasUncheckedElection = true;
+    }
     if (term !== node.term) {
       node.accepted.clear();
     }
@@ -191,10 +196,10 @@ export class TraceMonitor {
     // Check an election here, at the new leader's first append, rather than at its `role` line.
     // Both lines come from the same step, but only now does the trace show the leader's complete
     // log.
-    if (!node.isElected) {
+    if (!node.hasUncheckedElection) {
       return;
     }
-    node.isElected = false;
+    node.hasUncheckedElection = false;
     this.#history.recordElection(name, term, log);
   }
 
@@ -252,6 +257,14 @@ export class TraceMonitor {
     this.#history.compact(Math.min(...logStarts));
   }
 
+  #onReceive(node: TracedNode, { kind, term, from, index }: MessageTrace): void {
+    if (kind === 'append-accepted' && term === node.term) {
+      // Responses may arrive out of order, so keep the highest index. Index 0 is no entry.
+      const highestSoFar = node.accepted.get(from) ?? 0;
+      node.accepted.set(from, Math.max(highestSoFar, index ?? 0));
+    }
+  }
+
   #onSend(node: TracedNode, { kind, term, to, index, granted }: MessageTrace): void {
     const { name, log } = node;
     if (kind === 'vote' && granted === true) {
@@ -284,7 +297,7 @@ interface TracedNode {
    * Whether the node has just been elected and its first entry as leader has not yet appeared in
    * the trace.
    */
-  isElected: boolean;
+  hasUncheckedElection: boolean;
   readonly log: TracedLog;
   /**
    * `members` is the membership before the latest step, and `newMembers` is the membership after

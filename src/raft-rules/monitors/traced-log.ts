@@ -24,17 +24,18 @@ export class TracedLog implements LogView {
   static recovered(terms: RecoveredTrace['terms'], last: number, before: TracedLog | null): TracedLog {
     // For example, [[4, 1], [7, 2]] starts after entry 4, and has term 1 up to 6 and term 2 from 7.
     const [start, startTerm] = terms[0] ?? [0, 0];
-    const changes = terms.slice(1);
+    const changes = terms.slice(1).map(([index, term]) => ({ index, term }));
     const log = new TracedLog(start, startTerm);
 
     let term = startTerm;
     for (let index = start + 1; index <= last; index++) {
-      const [changeIndex, nextTerm = term] = changes[0] ?? [];
-      if (changeIndex === index) {
-        term = nextTerm;
+      const [nextChange] = changes;
+      if (nextChange?.index === index) {
+        term = nextChange.term;
         changes.shift();
       }
       const previous = before?.get(index);
+      // An empty summary means that the entry's content is unknown.
       log.append(previous?.term === term ? previous : { term, summary: '' });
     }
     return log;

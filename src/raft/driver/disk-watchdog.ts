@@ -98,10 +98,8 @@ export class DiskWatchdog {
 
       if (this.#reported?.call === call) {
         this.#reported = null;
-        this.#notify(
-          `slow disk: ${formatCall(call)} completed after ${formatSeconds(this.#ageMs(call) / 1000, 0)}`,
-          'slow-disk',
-        );
+        const duration = formatSeconds(this.#ageMs(call) / 1000, 0);
+        this.#notify(`slow disk: ${formatCall(call)} completed after ${duration}`, 'slow-disk');
         this.#cancelTimer();
         this.#checkForStall();
       } else if (this.#pending.size === 0) {
@@ -130,6 +128,11 @@ export class DiskWatchdog {
     });
   }
 
+  /** The age at which the oldest call is reported next. */
+  #nextReportAgeMs(): number {
+    return this.#reported?.nextReportMs ?? stallThresholdMs;
+  }
+
   /** Reports a hung call, and again whenever its age has doubled. Schedules the next check. */
   #checkForStall(): void {
     const [oldest] = this.#pending;
@@ -138,12 +141,10 @@ export class DiskWatchdog {
     }
 
     const ageMs = this.#ageMs(oldest);
-    if (ageMs >= (this.#reported?.nextReportMs ?? stallThresholdMs)) {
+    if (ageMs >= this.#nextReportAgeMs()) {
       this.#reported = { call: oldest, nextReportMs: 2 * ageMs };
-      this.#notify(
-        `disk stalled: ${formatCall(oldest)} has taken ${formatSeconds(ageMs / 1000, 0)} so far`,
-        'hanging-disk',
-      );
+      const duration = formatSeconds(ageMs / 1000, 0);
+      this.#notify(`disk stalled: ${formatCall(oldest)} has taken ${duration} so far`, 'hanging-disk');
     }
     if (ageMs >= stallThresholdMs) {
       for (const reject of this.#stallListeners) {
@@ -152,7 +153,7 @@ export class DiskWatchdog {
     }
 
     if (this.#timer === null) {
-      this.#scheduleCheck((this.#reported?.nextReportMs ?? stallThresholdMs) - ageMs);
+      this.#scheduleCheck(this.#nextReportAgeMs() - ageMs);
     }
   }
 }

@@ -100,10 +100,12 @@ export class RaftDriver {
     };
 
     this.#ports.storage.open(storageEvents, (opened) => {
-      if (opened.ok && !this.#stopped) {
-        this.#recover(opened.value, started);
+      if (!opened.ok) {
+        started(opened);
+      } else if (this.#stopped) {
+        started(success(undefined));
       } else {
-        started(opened.ok ? success(undefined) : opened);
+        this.#recover(opened.value, started);
       }
     });
   }
@@ -184,7 +186,9 @@ export class RaftDriver {
 
   #recover({ durable, tornBytes }: RecoveredState, done: Callback<void>): void {
     if (tornBytes > 0) {
-      const text = `dropped ${tornBytes} bytes of an incomplete record from the end of the log. This is expected after a crash or a failed write; otherwise the file was truncated, and more may be missing`;
+      const text =
+        `dropped ${tornBytes} bytes of an incomplete record from the end of the log. ` +
+        'This is expected after a crash or a failed write; otherwise the file was truncated, and more may be missing';
       this.#events.onNotice(text, 'torn-write', 1);
     }
     const { transport, clock } = this.#ports;
@@ -417,15 +421,15 @@ export class RaftDriver {
 
   #setTimer(name: TimerName): void {
     const state = present(this.#state, 'the node must have started');
-    const factor = this.#backoff?.multiplier(state) ?? 1;
+    const backoffFactor = this.#backoff?.multiplier(state) ?? 1;
+    const isCandidate = state.role.name === 'candidate';
     if (name === 'election') {
-      this.#timers.set(name, factor);
+      this.#timers.set(name, backoffFactor);
+    } else if (!isCandidate) {
+      this.#timers.set(name);
     }
-    if (state.role.name !== 'candidate') {
-      if (name === 'heartbeat') {
-        this.#timers.set(name);
-      }
-    } else if (factor > 1) {
+
+    if (isCandidate && backoffFactor > 1) {
       // Resend dropped vote requests on a timer. With backoff, waiting for the next election could
       // take up to 16 election timeouts.
       this.#timers.setVoteResend();
@@ -435,7 +439,8 @@ export class RaftDriver {
   #updatePeers(state: State): void {
     const { index, configuration } = present(state.configurations.at(-1), 'a cluster configuration must exist');
     const members = [...configuration, ...leavingMembers(state)];
-    this.#ports.transport.setPeers(members, configuration.length === 0 ? null : index);
+    const isJoining = configuration.length === 0;
+    this.#ports.transport.setPeers(members, isJoining ? null : index);
   }
 
   #restore({ index, position }: SnapshotMeta): void {
@@ -492,12 +497,14 @@ function logMismatchError(): ChaosError {
 
 /** Adapts a single-event step function to accept a batch of events. */
 function toBatchStep(step: Step): typeof stepBatch {
-  return (state, events) =>
-    events.reduce<Transition>(
-      (before, event) => {
-        const { state: next, effects } = step(before.state, event);
-        return { state: next, effects: [...before.effects, ...effects] };
-      },
-      { state, effects: [] },
-    );
+  return (initialState, events) => {
+    let state = initialState;
+    let effects: Effect[] = [];
+    for (const event of events) {
+      const next = step(state, event);
+      state = next.state;
+      effects = effects.concat(next.effects);
+    }
+    return { state, effects };
+  };
 }

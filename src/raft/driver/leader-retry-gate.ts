@@ -51,7 +51,10 @@ export class LeaderRetryGate implements RetryGate {
   }
 
   async waitForChange(generation: number, timeoutMs: number): Promise<void> {
-    const poll = () => this.#mayRetry || generation !== this.#generation || null;
+    const poll = () => {
+      const isRetryDue = this.#mayRetry || generation !== this.#generation;
+      return isRetryDue ? true : null;
+    };
     const waiting = this.#waiters.until(poll, { timeoutMs, onTimeout: () => true });
     if (this.#waiters.count > 0) {
       this.#scheduleProbe();

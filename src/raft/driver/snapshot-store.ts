@@ -62,13 +62,13 @@ export class SnapshotStore {
   readonly #storage: Storage;
   readonly #clock: Clock;
   readonly #onFailure: (error: ChaosError) => void;
-  readonly #received: { readonly chunk: SnapshotChunkWrite; readonly onStored: () => void }[] = [];
+  readonly #unstoredChunks: { readonly chunk: SnapshotChunkWrite; readonly onStored: () => void }[] = [];
   /**
    * The last snapshot chunk sent to each follower: its end offset, its maximum size, and when it
    * was sent.
    */
   readonly #sent = new Map<NodeId, { readonly end: number; readonly maxBytes: number; readonly sentMs: number }>();
-  #receiving = false;
+  #isStoringChunk = false;
   /**
    * Callbacks that are waiting for the backlog of received but unstored snapshot chunks to drop to
    * 4 MiB or less. The node delays its acknowledgements this way, so that the leader cannot outpace
@@ -122,40 +122,31 @@ export class SnapshotStore {
    * Pauses after each write to let log writes through.
    */
   async #saveInChunks(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
-    let buffer = new Uint8Array(initialBufferBytes);
+    const buffer = new ChunkBuffer();
     let offset = 0;
-    let length = 0;
-    const save = async (last: boolean): Promise<void> => {
-      const chunk = { snapshot, offset, data: buffer.subarray(0, length), last };
-      await toPromise<void>(this.#clock, (done) => this.#storage.saveSnapshot(chunk, done));
-      offset += length;
-      length = 0;
+    const saveBuffer = async ({ last }: { readonly last: boolean }): Promise<void> => {
+      const data = buffer.take();
+      await toPromise<void>(this.#clock, (done) => this.#storage.saveSnapshot({ snapshot, offset, data, last }, done));
+      offset += data.length;
     };
 
     for await (const input of state) {
-      for (let inputOffset = 0; inputOffset < input.length; ) {
+      let inputOffset = 0;
+      while (inputOffset < input.length) {
         // A full buffer is written only here, once more data is known to follow. If the data ends
         // exactly at a chunk boundary, the buffer is instead written after the loop, flagged as the
         // last chunk.
-        if (length === chunkBytes) {
+        if (buffer.isFull) {
           const startedMs = nowMs(this.#clock);
-          await save(false);
+          await saveBuffer({ last: false });
           // Pause for as long as the write took, up to `maxPauseMs`.
           await sleep(this.#clock, Math.min(maxPauseMs, nowMs(this.#clock) - startedMs));
         }
 
-        if (length === buffer.length) {
-          const largerBuffer = new Uint8Array(Math.min(chunkBytes, 4 * length));
-          largerBuffer.set(buffer);
-          buffer = largerBuffer;
-        }
-        const part = input.subarray(inputOffset, inputOffset + buffer.length - length);
-        buffer.set(part, length);
-        length += part.length;
-        inputOffset += part.length;
+        inputOffset += buffer.fillFrom(input, inputOffset);
       }
     }
-    await save(true);
+    await saveBuffer({ last: true });
   }
 
   /**
@@ -163,9 +154,9 @@ export class SnapshotStore {
    * and durable.
    */
   receive(chunk: SnapshotChunkWrite, onStored: () => void): void {
-    this.#received.push({ chunk, onStored });
-    if (!this.#receiving) {
-      this.#receiveNext();
+    this.#unstoredChunks.push({ chunk, onStored });
+    if (!this.#isStoringChunk) {
+      this.#storeNextChunk();
     }
   }
 
@@ -179,7 +170,7 @@ export class SnapshotStore {
   }
 
   #notifyIfDrained(): void {
-    const waitingBytes = this.#received.reduce((bytes, { chunk }) => bytes + chunk.data.length, 0);
+    const waitingBytes = this.#unstoredChunks.reduce((bytes, { chunk }) => bytes + chunk.data.length, 0);
     if (waitingBytes <= maxBacklogBytes) {
       for (const callback of this.#drainCallbacks.splice(0)) {
         callback();
@@ -187,17 +178,17 @@ export class SnapshotStore {
     }
   }
 
-  #receiveNext(): void {
-    const [next] = this.#received;
+  #storeNextChunk(): void {
+    const [next] = this.#unstoredChunks;
     // Storing a snapshot's last chunk completes that snapshot and deletes older ones. So the last
     // chunk waits while a stored snapshot is still in use (see `hold`).
     const isReady = next !== undefined && !(next.chunk.last && this.#holdCount > 0);
-    this.#receiving = isReady;
+    this.#isStoringChunk = isReady;
     if (!isReady) {
       return;
     }
 
-    this.#received.shift();
+    this.#unstoredChunks.shift();
     this.#notifyIfDrained();
     this.#storage.receiveSnapshot(next.chunk, (outcome) => {
       if (!outcome.ok) {
@@ -207,7 +198,7 @@ export class SnapshotStore {
       if (next.chunk.last) {
         next.onStored();
       }
-      this.#receiveNext();
+      this.#storeNextChunk();
     });
   }
 
@@ -256,8 +247,8 @@ export class SnapshotStore {
 
   release(): void {
     this.#holdCount--;
-    if (!this.#receiving) {
-      this.#receiveNext();
+    if (!this.#isStoringChunk) {
+      this.#storeNextChunk();
     }
   }
 
@@ -289,5 +280,36 @@ export class SnapshotStore {
       offset += chunk.data.length;
       isLast = chunk.last;
     }
+  }
+}
+
+/** Collects the bytes of one chunk. It starts small, and grows up to `chunkBytes`. */
+class ChunkBuffer {
+  #bytes = new Uint8Array(initialBufferBytes);
+  #length = 0;
+
+  get isFull(): boolean {
+    return this.#length === chunkBytes;
+  }
+
+  /** Copies bytes of `input`, beginning at `start`. Returns how many it had room for. */
+  fillFrom(input: Uint8Array, start: number): number {
+    if (this.#length === this.#bytes.length) {
+      const larger = new Uint8Array(Math.min(chunkBytes, 4 * this.#length));
+      larger.set(this.#bytes);
+      this.#bytes = larger;
+    }
+    const freeBytes = this.#bytes.length - this.#length;
+    const part = input.subarray(start, start + freeBytes);
+    this.#bytes.set(part, this.#length);
+    this.#length += part.length;
+    return part.length;
+  }
+
+  /** Empties the buffer, and returns its bytes. They stay valid until the next `fillFrom`. */
+  take(): Uint8Array {
+    const data = this.#bytes.subarray(0, this.#length);
+    this.#length = 0;
+    return data;
   }
 }

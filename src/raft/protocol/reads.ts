@@ -110,7 +110,7 @@ export function confirmReads(context: StepContext): void {
   const isConfirmed = (read: PendingRead) => read.round <= confirmedRound && read.index <= state.commitIndex;
   const confirmed = role.reads.filter(isConfirmed);
   const reads = role.reads.filter((read) => !isConfirmed(read));
-  context.updateLeader({ confirmedRound, reads, ...renewedLease(context, confirmedRound) });
+  context.updateLeader({ confirmedRound, reads, leaseUntilMs: leaseExpiryMs(context, confirmedRound) });
   for (const { origin, requestId, index } of confirmed) {
     releaseRead(context, origin, requestId, index);
   }
@@ -118,14 +118,12 @@ export function confirmReads(context: StepContext): void {
 }
 
 /**
- * Returns the new lease expiry after a quorum has acknowledged a heartbeat round, or an empty
- * object if the lease is unchanged. The nodes in that quorum will not elect another leader for at
- * least an election timeout after the round began.
+ * Returns the lease's expiry after a quorum has acknowledged a heartbeat round. The nodes in that
+ * quorum will not elect another leader for at least an election timeout after the round began. Only
+ * the latest round renews the lease, because only its start time is known.
  */
-function renewedLease({ state }: StepContext, confirmedRound: number): { leaseUntilMs?: number } {
-  const { role, config } = state;
-  if (role.name !== 'leader' || config.leaseMs === null || role.leaseUntilMs === null) {
-    return {};
-  }
-  return confirmedRound === role.round ? { leaseUntilMs: role.roundStartMs + config.leaseMs } : {};
+function leaseExpiryMs({ state, leader }: StepContext, confirmedRound: number): number | null {
+  const { leaseMs } = state.config;
+  const isRenewed = leaseMs !== null && leader.leaseUntilMs !== null && confirmedRound === leader.round;
+  return isRenewed ? leader.roundStartMs + leaseMs : leader.leaseUntilMs;
 }

@@ -85,6 +85,7 @@ export function abandonForwarded(context: StepContext, forwarded: readonly numbe
     return;
   }
   const { lastContactMs, draining, config } = context.state;
+  // With a deadline of 0, `expireDraining` fails the requests right after this event.
   const untilMs = lastContactMs === null || !config.checkQuorum ? 0 : lastContactMs + config.minElectionTimeoutMs;
   context.update({ draining: { requestIds: [...(draining?.requestIds ?? []), ...forwarded], untilMs } });
 }

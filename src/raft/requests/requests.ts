@@ -94,24 +94,21 @@ export class RequestRunner {
    * the state may be stale. In that case, this waits for a successful response.
    */
   async submitAndAwait(condition: ClusterCondition, timeoutMs: number, submit: () => Promise<unknown>): Promise<void> {
-    let response: 'none' | 'done' | { readonly error: unknown } = 'none';
-    const onResponse = (outcome: typeof response): void => {
-      response = outcome;
-      this.#waiters.check();
-    };
+    let hasSucceeded = false;
+    let failure: { readonly error: unknown } | null = null;
 
     let wasReached = this.#isReached(condition);
     const poll = (): true | null => {
       if (this.#endError !== null) {
         throw this.#endError;
       }
-      if (typeof response === 'object') {
-        throw response.error;
+      if (failure !== null) {
+        throw failure.error;
       }
       const isReached = this.#isReached(condition);
       const isNew = isReached && !wasReached;
       wasReached = isReached;
-      const isConfirmed = response === 'done' && (isReached || condition.isConfirmedByReply);
+      const isConfirmed = hasSucceeded && (isReached || condition.isConfirmedByReply);
       return isNew || isConfirmed ? true : null;
     };
     const onTimeout = () => {
@@ -120,8 +117,14 @@ export class RequestRunner {
 
     const reached = this.#waiters.until(poll, { timeoutMs, onTimeout });
     submit().then(
-      () => onResponse('done'),
-      (error: unknown) => onResponse({ error }),
+      () => {
+        hasSucceeded = true;
+        this.#waiters.check();
+      },
+      (error: unknown) => {
+        failure = { error };
+        this.#waiters.check();
+      },
     );
     await reached;
   }
@@ -171,7 +174,8 @@ export class RequestRunner {
    */
   async drain(timeoutMs: number): Promise<void> {
     this.#retryGate.end();
-    await this.#waiters.until(() => this.#inFlight === 0 || null, { timeoutMs, onTimeout: () => true });
+    const trueOnceIdle = () => (this.#inFlight === 0 ? true : null);
+    await this.#waiters.until(trueOnceIdle, { timeoutMs, onTimeout: () => true });
   }
 
   #isReached(condition: ClusterCondition): boolean {
@@ -186,9 +190,12 @@ export class RequestRunner {
     // Fail immediately if the node is not running. The call is made only because it throws in that
     // case.
     this.#ports.driver();
-    return await withRetries(this.#ports.clock, this.#retryGate, options, (remainingMs) =>
-      this.#trackInFlight(() => attempt(remainingMs).catch((error: unknown) => this.#rethrowIfExcluded(error))),
-    ).catch((error: unknown) => this.#rethrowWithProblems(error));
+    const attemptOnce = (remainingMs: number) =>
+      attempt(remainingMs).catch((error: unknown) => this.#rethrowIfExcluded(error));
+    const result = withRetries(this.#ports.clock, this.#retryGate, options, (remainingMs) =>
+      this.#trackInFlight(() => attemptOnce(remainingMs)),
+    );
+    return await result.catch((error: unknown) => this.#rethrowWithProblems(error));
   }
 
   /**
@@ -203,8 +210,11 @@ export class RequestRunner {
     } catch (error) {
       const stamp = request.type === 'broadcast' ? request.stamp : null;
       const state = this.#ports.state();
-      const position = stamp === null || state === null ? null : positionOf(state.applied, stamp);
-      if (state === null || position === null) {
+      if (stamp === null || state === null) {
+        throw error;
+      }
+      const position = positionOf(state.applied, stamp);
+      if (position === null) {
         throw error;
       }
       return { index: state.commitIndex, position };
@@ -230,7 +240,8 @@ export class RequestRunner {
    */
   #rethrowWithProblems(error: unknown): never {
     const state = this.#ports.state();
-    const problems = state === null || leaderOf(state) !== null ? [] : this.#ports.connectionProblems();
+    const lacksLeader = state !== null && leaderOf(state) === null;
+    const problems = lacksLeader ? this.#ports.connectionProblems() : [];
     const isUnavailable = error instanceof RaftError && [...noLeaderCodes, 'timeout'].includes(error.code);
     if (!isUnavailable || problems.length === 0) {
       throw error;

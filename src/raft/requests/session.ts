@@ -140,8 +140,8 @@ export class Session<Result = unknown> {
    * the session must not get 100 or more ahead of this one.
    */
   #oldestPending(): number {
-    const [first = this.#lastSequence + 1] = this.#unacknowledged;
-    return first;
+    const [oldest] = this.#unacknowledged;
+    return oldest ?? this.#lastSequence + 1;
   }
 }
 
@@ -209,6 +209,7 @@ export class SessionMessage {
       this.#sequence = reservation.sequence;
       remainingMs = reservation.remainingMs;
       if (this.#isAbandoned) {
+        // It was abandoned during the wait, so release the number that it has just been given.
         this.abandon();
         throw new RaftError('already-acknowledged', 'the message was abandoned before it was sent', true);
       }

@@ -205,10 +205,11 @@ export class FileStorage implements Storage {
    * snapshot.
    */
   async #startLog(events: StorageEvents, opened: OpenedLog, restart: SnapshotMeta | null): Promise<void> {
-    let listener = events;
+    // While the log is being reset, its events go to `resetEvents` instead of the protocol.
+    let resetEvents: StorageEvents | null = null;
     const log = new SegmentedLog(this.#directory, this.#segmentBytes, opened, this.#jobs, {
-      onDurable: (write) => listener.onDurable(write),
-      onFailure: (error) => listener.onFailure(error),
+      onDurable: (write) => (resetEvents ?? events).onDurable(write),
+      onFailure: (error) => (resetEvents ?? events).onFailure(error),
     });
     this.#log = log;
     if (restart === null) {
@@ -220,10 +221,10 @@ export class FileStorage implements Storage {
     const { index } = restart;
     const restartAfter = { index, term: restart.term };
     await this.#clock.promise<void>((resolve, reject) => {
-      listener = { onDurable: () => resolve(), onFailure: reject };
+      resetEvents = { onDurable: () => resolve(), onFailure: reject };
       log.append({ write: 0, term, votedFor, restartAfter, truncateFrom: null, entries: [] });
     });
-    listener = events;
+    resetEvents = null;
   }
 
   async #deleteObsoleteFiles(): Promise<void> {
@@ -291,10 +292,8 @@ function entriesAfter(snapshot: SnapshotMeta | null, replay: LogReplay, director
   if (entries !== 'gap') {
     return entries;
   }
-  const { index } = replay.image.start;
-  throw logFile.corruptionError(
-    first?.path ?? directory,
-    0,
-    `begins with entry ${index + 1}, but the newest snapshot ends with entry ${snapshot?.index ?? 0}: a file is missing`,
-  );
+  const firstIndex = replay.image.start.index + 1;
+  const snapshotIndex = snapshot?.index ?? 0;
+  const problem = `begins with entry ${firstIndex}, but the newest snapshot ends with entry ${snapshotIndex}`;
+  throw logFile.corruptionError(first?.path ?? directory, 0, `${problem}: a file is missing`);
 }

@@ -44,7 +44,8 @@ export interface SegmentOffset {
  */
 export function encodeFragments(record: Uint8Array, { segment, offset }: SegmentOffset, number: number): Uint8Array {
   const bytes = new Uint8Array(fragmentedLength(record.length, offset));
-  let position = bytesLeftInSector(offset) > fragmentHeaderBytes ? 0 : bytesLeftInSector(offset);
+  const paddingBytes = bytesLeftInSector(offset) > fragmentHeaderBytes ? 0 : bytesLeftInSector(offset);
+  let position = paddingBytes;
   for (let consumed = 0; consumed < record.length; ) {
     const dataLength = Math.min(record.length - consumed, bytesLeftInSector(offset + position) - fragmentHeaderBytes);
     bytes.set(record.subarray(consumed, consumed + dataLength), position + fragmentHeaderBytes);
@@ -71,10 +72,13 @@ export function encodeFragments(record: Uint8Array, { segment, offset }: Segment
  */
 function fragmentedLength(recordLength: number, offset: number): number {
   const freeBytes = bytesLeftInSector(offset);
-  const first = Math.min(recordLength, Math.max(0, freeBytes - fragmentHeaderBytes));
-  const rest = recordLength - first;
-  const firstBytes = first > 0 ? fragmentHeaderBytes + first : freeBytes;
-  return firstBytes + rest + fragmentHeaderBytes * Math.ceil(rest / (sectorBytes - fragmentHeaderBytes));
+  const firstDataBytes = Math.min(recordLength, Math.max(0, freeBytes - fragmentHeaderBytes));
+  // If no data fits in the first sector, the rest of that sector is padding.
+  const firstSectorBytes = firstDataBytes > 0 ? fragmentHeaderBytes + firstDataBytes : freeBytes;
+
+  const laterDataBytes = recordLength - firstDataBytes;
+  const laterFragments = Math.ceil(laterDataBytes / (sectorBytes - fragmentHeaderBytes));
+  return firstSectorBytes + laterDataBytes + laterFragments * fragmentHeaderBytes;
 }
 
 /** The number of bytes from `offset` to the end of its sector. */

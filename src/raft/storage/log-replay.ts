@@ -68,7 +68,7 @@ export class LogReplay {
     }
 
     const reader = new FragmentReader(file, { segment: number, offset: segmentHeaderBytes });
-    let start = 0;
+    let groupStart: number | null = null;
     let end = segmentHeaderBytes;
     let sealed = false;
     while (!sealed) {
@@ -79,11 +79,11 @@ export class LogReplay {
       const group = decodeGroupOrThrow(bytes, path, end);
       this.#apply(group, { number, path, end });
       sealed = group.sealsSegment;
-      start = end;
+      groupStart = end;
       end = reader.position;
     }
 
-    const last = start === 0 ? null : { start, bytes: file.slice(start, end) };
+    const last = groupStart === null ? null : { start: groupStart, bytes: file.slice(groupStart, end) };
     this.#appendSegment({ number, path, end, tornBytes: file.length - end, last, sealed });
   }
 
@@ -115,6 +115,7 @@ export class LogReplay {
         case 'end':
           return null;
         case 'fragment':
+          break;
       }
 
       const hasExpectedNumber = expected === null || reader.number === expected;
@@ -163,7 +164,8 @@ export class LogReplay {
     }
     // A segment that is followed by another must normally be sealed, that is, end with a group
     // marked as its last. The exception is an empty next segment, which is created ahead of time.
-    const isPreallocated = segment.last === null && segment.tornBytes === 0 && previousSegment?.last !== null;
+    const isEmpty = segment.last === null && segment.tornBytes === 0;
+    const isPreallocated = isEmpty && previousSegment?.last !== null;
     if (previousSegment !== undefined && !previousSegment.sealed && !isPreallocated) {
       throw logFile.corruptionError(previousSegment.path, previousSegment.end, 'is unsealed, but not the last segment');
     }
@@ -176,11 +178,8 @@ export class LogReplay {
  * and they may be torn as well.
  */
 function checkTail(reader: FragmentReader, path: string, group: number | null, first: 'torn' | 'cut'): void {
-  for (
-    let fragmentStatus: ReturnType<FragmentReader['next']> = first;
-    fragmentStatus !== 'end';
-    fragmentStatus = reader.next()
-  ) {
+  let fragmentStatus: ReturnType<FragmentReader['next']> = first;
+  while (fragmentStatus !== 'end') {
     if (fragmentStatus === 'damaged') {
       throw checksumError(reader, path);
     }
@@ -192,6 +191,7 @@ function checkTail(reader: FragmentReader, path: string, group: number | null, f
     if (fragmentStatus === 'cut') {
       return;
     }
+    fragmentStatus = reader.next();
   }
 }
 
@@ -264,8 +264,15 @@ class LogImage {
   entriesAfter(snapshot: SnapshotMeta | null): Entry[] | 'stale' | 'gap' {
     const { index, term } = snapshot ?? { index: 0, term: 0 };
     const offset = index - this.start.index;
-    const localTerm = offset === 0 ? this.start.term : this.entries[offset - 1]?.term;
-    if (offset < 0 || localTerm === null) {
+    if (offset < 0) {
+      return 'gap';
+    }
+    if (offset > this.entries.length) {
+      return 'stale';
+    }
+
+    const localTerm = offset === 0 ? this.start.term : this.entries[offset - 1]!.term;
+    if (localTerm === null) {
       return 'gap';
     }
     if (localTerm !== term) {
@@ -283,6 +290,7 @@ class LogImage {
     const retainedCount = from - 1 - this.start.index;
     this.entries.length = Math.min(this.entries.length, Math.max(0, retainedCount));
     if (retainedCount < 0) {
+      // The log now ends in a segment that has been deleted, so its last term is unknown.
       this.start = { index: from - 1, term: null };
     }
   }
@@ -332,35 +340,34 @@ export async function readLog(directory: Directory, names: readonly string[]): P
  */
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
   const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;
-  const last = segments.at(-1);
-  if (last === undefined) {
+  const newest = segments.at(-1);
+  if (newest === undefined) {
     return { current: await createSegment(directory, 1), next: null, nextGroup };
   }
 
-  const reopen = async (segment: LogReplay['segments'][number]): Promise<OpenSegment> => {
-    const { number, end } = segment;
-    const file = await directory.open(segmentNameOf(number));
-    return await file.closeOnError(async () => {
-      await file.truncate(end);
-      if (segment.last !== null) {
-        await file.write(segment.last.start, segment.last.bytes);
-      }
-      await file.sync();
-      return { number, file, end };
-    });
-  };
-
   // If the last segment is empty, the last group is in the one before it. Writing continues there,
   // unless that segment is sealed.
-  const previousSegment = last.last === null ? segments.at(-2) : undefined;
+  const previousSegment = newest.last === null ? segments.at(-2) : undefined;
   if (previousSegment === undefined) {
-    return { current: await reopen(last), next: null, nextGroup };
+    return { current: await reopenSegment(directory, newest), next: null, nextGroup };
   }
-  const previous = await reopen(previousSegment);
-  const empty = await previous.file.closeOnError(() => reopen(last));
+  const previous = await reopenSegment(directory, previousSegment);
+  const empty = await previous.file.closeOnError(() => reopenSegment(directory, newest));
   if (!previousSegment.sealed) {
     return { current: previous, next: empty, nextGroup };
   }
   await previous.file.close();
   return { current: empty, next: null, nextGroup };
+}
+
+async function reopenSegment(directory: Directory, { number, end, last }: ReplayedSegment): Promise<OpenSegment> {
+  const file = await directory.open(segmentNameOf(number));
+  return await file.closeOnError(async () => {
+    await file.truncate(end);
+    if (last !== null) {
+      await file.write(last.start, last.bytes);
+    }
+    await file.sync();
+    return { number, file, end };
+  });
 }

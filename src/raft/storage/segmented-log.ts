@@ -101,7 +101,8 @@ export class SegmentedLog {
     }
 
     const current = this.#current;
-    const checkpoint = current.end === segmentHeaderBytes ? this.#checkpoint : null;
+    const isFirstInSegment = current.end === segmentHeaderBytes;
+    const checkpoint = isFirstInSegment ? this.#checkpoint : null;
     const { bytes: group, count } = encodeGroup(this.#waiting, checkpoint);
     const writes = this.#waiting.splice(0, count);
     const seals = this.#next !== null && current.end + group.length >= this.#segmentBytes;
@@ -115,25 +116,17 @@ export class SegmentedLog {
     const location = { segment: current.number, offset: current.end };
     const bytes = encodeFragments(group, location, this.#nextGroup);
     this.#busy = true;
-    const finish = this.#jobs.begin();
+    const finishJob = this.#jobs.begin();
     current.file.port.writeDurably(current.end, bytes, (outcome) => {
       if (!outcome.ok) {
         this.#fail(outcome.error);
       }
       if (this.#stopped) {
-        finish();
+        finishJob();
         return;
       }
 
-      if (checkpoint !== null) {
-        this.#coverage.addSegment(current.number, checkpoint);
-      }
-      for (const write of writes) {
-        this.#coverage.recordWrite(write);
-      }
-      current.end += bytes.length;
-      this.#mark.advance({ segment: current.number, offset: current.end });
-      this.#nextGroup = (this.#nextGroup + 1) >>> 0;
+      this.#recordDurableGroup(checkpoint, writes, bytes.length);
 
       if (seals) {
         this.#switchSegment();
@@ -146,18 +139,33 @@ export class SegmentedLog {
       if (!this.#busy) {
         this.#commitGroup();
       }
-      finish();
+      finishJob();
     });
+  }
+
+  /** Moves the end of the log past a group that has been written to the current segment. */
+  #recordDurableGroup(checkpoint: Checkpoint | null, writes: readonly Write[], groupBytes: number): void {
+    const current = this.#current;
+    if (checkpoint !== null) {
+      this.#coverage.addSegment(current.number, checkpoint);
+    }
+    for (const write of writes) {
+      this.#coverage.recordWrite(write);
+    }
+    current.end += groupBytes;
+    this.#mark.advance({ segment: current.number, offset: current.end });
+    // Group numbers wrap around at 2^32.
+    this.#nextGroup = (this.#nextGroup + 1) >>> 0;
   }
 
   #switchSegment(): void {
     assert(this.#next !== null, 'a log segment may be sealed only after the next one exists');
-    const finish = this.#jobs.begin();
+    const finishJob = this.#jobs.begin();
     this.#current.file.port.close((closeResult) => {
       if (!closeResult.ok) {
         this.#fail(closeResult.error);
       }
-      finish();
+      finishJob();
     });
     this.#current = this.#next;
     this.#next = null;
@@ -172,16 +180,16 @@ export class SegmentedLog {
     }
 
     this.#isCreatingSegment = true;
-    const finish = this.#jobs.begin();
+    const finishJob = this.#jobs.begin();
     createSegment(this.#directory, this.#current.number + 1).then(
       (segment) => {
         this.#isCreatingSegment = false;
         this.#next = segment;
-        finish();
+        finishJob();
       },
       (error: unknown) => {
         this.#fail(asChaosError(error, 'the next segment of the log'));
-        finish();
+        finishJob();
       },
     );
   }

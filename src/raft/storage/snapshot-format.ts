@@ -24,7 +24,7 @@ export interface SnapshotHeader {
 
 export const checksumBytes = 4;
 /** The offset of the header in a snapshot file. The preceding bytes include the header's length. */
-const headerLengthEnd = preambleBytes + 4 + checksumBytes;
+const headerStart = preambleBytes + 4 + checksumBytes;
 
 /**
  * Encodes everything in a snapshot file that precedes the chunks. The encoded size is the same for
@@ -39,33 +39,33 @@ export function encodeHeader({ snapshot, dataBytes, chunkBytes }: SnapshotHeader
   const bytes = writer.u32(0).finish();
 
   // Fill in the three fields that were written as zeros: the length and the two checksums.
-  writeU32(bytes, preambleBytes, end - headerLengthEnd);
+  writeU32(bytes, preambleBytes, end - headerStart);
   writeU32(bytes, preambleBytes + 4, checksum(bytes, preambleBytes, preambleBytes + 4));
-  writeU32(bytes, end, checksum(bytes, headerLengthEnd, end));
+  writeU32(bytes, end, checksum(bytes, headerStart, end));
   return bytes;
 }
 
 /**
  * Returns the offset of the first chunk in a snapshot file. `bytes` must hold at least the first
- * `headerLengthEnd` bytes of the file.
+ * `headerStart` bytes of the file.
  */
-function headerEnd(path: string, bytes: Uint8Array): number {
+function firstChunkOffset(path: string, bytes: Uint8Array): number {
   checkPreamble(snapshotFile, path, bytes);
   const expectedChecksum = checksum(bytes, preambleBytes, preambleBytes + 4);
-  if (bytes.length < headerLengthEnd || readU32(bytes, preambleBytes + 4) !== expectedChecksum) {
+  if (bytes.length < headerStart || readU32(bytes, preambleBytes + 4) !== expectedChecksum) {
     throw snapshotFile.corruptionError(path, preambleBytes, 'has a corrupt header');
   }
-  return headerLengthEnd + readU32(bytes, preambleBytes) + checksumBytes;
+  return headerStart + readU32(bytes, preambleBytes) + checksumBytes;
 }
 
 /** Decodes a snapshot file header written by `encodeHeader`. */
 function decodeHeader(path: string, bytes: Uint8Array): SnapshotHeader {
-  const end = headerEnd(path, bytes) - checksumBytes;
-  if (bytes.length !== end + checksumBytes || readU32(bytes, end) !== checksum(bytes, headerLengthEnd, end)) {
-    throw snapshotFile.corruptionError(path, headerLengthEnd, 'has a corrupt header');
+  const end = firstChunkOffset(path, bytes) - checksumBytes;
+  if (bytes.length !== end + checksumBytes || readU32(bytes, end) !== checksum(bytes, headerStart, end)) {
+    throw snapshotFile.corruptionError(path, headerStart, 'has a corrupt header');
   }
   try {
-    const reader = new ByteReader(bytes, headerLengthEnd, end);
+    const reader = new ByteReader(bytes, headerStart, end);
     const dataBytes = reader.u53();
     const chunkBytes = reader.u32();
     const snapshot = snapshotMeta.read(reader);
@@ -75,7 +75,7 @@ function decodeHeader(path: string, bytes: Uint8Array): SnapshotHeader {
     if (!(error instanceof ChaosError)) {
       throw error;
     }
-    throw snapshotFile.corruptionError(path, headerLengthEnd, `has an unreadable header: ${error.message}`);
+    throw snapshotFile.corruptionError(path, headerStart, `has an unreadable header: ${error.message}`);
   }
 }
 
@@ -106,22 +106,25 @@ function decodeChunks(
   header: SnapshotHeader,
   chunks: { readonly first: number; readonly end: number; readonly offset: number; readonly bytes: Uint8Array },
 ): Uint8Array {
-  const start = chunkOffset(header, chunks.first);
-  const data = new Uint8Array(chunkOffset(header, chunks.end) - start - checksumBytes * (chunks.end - chunks.first));
+  const { bytes } = chunks;
+  const baseOffset = chunkOffset(header, chunks.first);
+  const encodedBytes = chunkOffset(header, chunks.end) - baseOffset;
+  const count = chunks.end - chunks.first;
+  const data = new Uint8Array(encodedBytes - count * checksumBytes);
 
   let filled = 0;
   for (let chunk = chunks.first; chunk < chunks.end; chunk++) {
-    const position = chunkOffset(header, chunk) - start;
-    const end = chunkOffset(header, chunk + 1) - start;
-    const { bytes, offset } = chunks;
-    const isIntact =
-      end <= bytes.length &&
-      readU32(bytes, position) === mixChunkNumber(checksum(bytes, position + checksumBytes, end), chunk);
-    if (!isIntact) {
-      throw snapshotFile.corruptionError(path, offset + position, 'has a checksum mismatch');
+    // These are offsets in `bytes`.
+    const checksumStart = chunkOffset(header, chunk) - baseOffset;
+    const dataStart = checksumStart + checksumBytes;
+    const dataEnd = chunkOffset(header, chunk + 1) - baseOffset;
+
+    const isTruncated = dataEnd > bytes.length;
+    if (isTruncated || readU32(bytes, checksumStart) !== mixChunkNumber(checksum(bytes, dataStart, dataEnd), chunk)) {
+      throw snapshotFile.corruptionError(path, chunks.offset + checksumStart, 'has a checksum mismatch');
     }
-    data.set(bytes.subarray(position + checksumBytes, end), filled);
-    filled += end - position - checksumBytes;
+    data.set(bytes.subarray(dataStart, dataEnd), filled);
+    filled += dataEnd - dataStart;
   }
   return data;
 }
@@ -154,7 +157,7 @@ export class SnapshotReader {
     const path = directory.pathOf(name);
     const file = await directory.open(name, 'read');
     return await file.closeOnError(async () => {
-      const headerBytes = headerEnd(path, await file.read(0, headerLengthEnd));
+      const headerBytes = firstChunkOffset(path, await file.read(0, headerStart));
       const header = decodeHeader(path, await file.read(0, headerBytes));
       if (header.snapshot.index !== index) {
         throw snapshotFile.corruptionError(path, 0, `has unexpected snapshot index ${header.snapshot.index}`);
@@ -186,11 +189,14 @@ export class SnapshotReader {
   /** Reads up to `maxBytes` of snapshot data, starting at `offset`. */
   async read(offset: number, maxBytes: number): Promise<SnapshotChunk> {
     const { dataBytes, chunkBytes } = this.#header;
-    const end = Math.min(dataBytes, offset + maxBytes);
-    const first = Math.floor(offset / chunkBytes);
-    const data = await this.#readChunks(first, Math.max(first, chunkCount(end, chunkBytes)));
-    const start = offset - first * chunkBytes;
-    return { data: data.subarray(start, start + end - offset), last: end === dataBytes };
+    const endOffset = Math.min(dataBytes, offset + maxBytes);
+
+    // Only whole chunks can be verified, so read all that overlap the range, and then cut it out.
+    const firstChunk = Math.floor(offset / chunkBytes);
+    const endChunk = Math.max(firstChunk, chunkCount(endOffset, chunkBytes));
+    const data = await this.#readChunks(firstChunk, endChunk);
+    const dataOffset = firstChunk * chunkBytes;
+    return { data: data.subarray(offset - dataOffset, endOffset - dataOffset), last: endOffset === dataBytes };
   }
 
   close(): Promise<void> {

@@ -128,6 +128,7 @@ const frameCodec = oneOf<Frame, 'kind'>('kind', {
 const frameWriter = new ByteWriter(64 * 1024);
 
 export function encodeFrame(frame: Frame): Uint8Array {
+  // The two zeros reserve the header, which is filled in once the body is known.
   const writer = frameWriter.clear().u32(0).u32(0);
   frameCodec.write(writer, frame);
   const bytes = writer.finish();
@@ -182,7 +183,11 @@ export class FrameReader {
     if (remaining === 0) {
       return null;
     }
-    const length = remaining < headerBytes ? headerBytes : this.#lengthAt(bytes, start);
+    if (remaining < headerBytes) {
+      this.#bufferUpTo(headerBytes);
+      return null;
+    }
+    const length = this.#lengthAt(bytes, start);
     if (remaining < length) {
       this.#bufferUpTo(length);
       return null;
@@ -256,6 +261,7 @@ const maxBufferGrowth = 8;
 
 const noBytes = new Uint8Array(0);
 
+/** The first byte of a hello's body: its index in `frameCodec`. The version (u32) follows. */
 const helloKind = 0;
 
 function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {

@@ -63,7 +63,7 @@ export class InboundConnection {
     this.#connection = connection;
     this.#events = events;
     this.#handshakeTimer = clock.setTimer(handshakeTimeoutMs, () =>
-      this.#reject('handshake timed out', 'handshake-timeout'),
+      this.#closeWithNotice('handshake timed out', 'handshake-timeout'),
     );
     connection.observe({
       opened: () => {},
@@ -101,6 +101,7 @@ export class InboundConnection {
       return;
     }
     this.#reader.push(bytes);
+    // The bytes that a `fragment` frame has announced come before the next frame.
     while (this.#readFragment()) {
       const frame = this.#nextFrame(this.#reader);
       if (frame === null) {
@@ -128,7 +129,7 @@ export class InboundConnection {
         throw error;
       }
       if (error.code !== 'newer-version') {
-        this.#reject(`malformed frame: ${error.message}`);
+        this.#closeWithNotice(`malformed frame: ${error.message}`);
       } else {
         this.#write(versionFrame);
         this.close();
@@ -148,7 +149,7 @@ export class InboundConnection {
       this.#pingSequence = Math.max(this.#pingSequence, frame.sequence);
       this.#schedulePong();
     } else {
-      this.#reject(`${formatName(this.from)} sent an unexpected ${frame.kind} frame`);
+      this.#closeWithNotice(`${formatName(this.from)} sent an unexpected ${frame.kind} frame`);
     }
   }
 
@@ -164,34 +165,41 @@ export class InboundConnection {
     const data = this.#reader.readRaw(bytes);
     this.#fragment = { stream, offset: offset + data.length, bytes: bytes - data.length };
 
-    // The first fragment of a newer frame replaces an unfinished one.
+    this.#reassemble(stream, offset, data);
+    return data.length === bytes;
+  }
+
+  /** Adds bytes to a fragmented frame, and passes its message on once it is complete. */
+  #reassemble(stream: number, offset: number, data: Uint8Array): void {
+    // Streams are numbered from 1. The first fragment of a newer frame replaces an unfinished one.
     const reassembly = this.#events.reassembly(this);
     if (offset === 0 && stream > (reassembly.current?.stream ?? 0)) {
       reassembly.current = { stream, offset, reader: new FrameReader(maxFrameBytes) };
     }
 
     const { current } = reassembly;
-    if (current?.stream === stream && current.offset === offset) {
-      current.offset += data.length;
-      current.reader.push(data);
-      for (let frame = this.#nextFrame(current.reader); frame !== null; frame = this.#nextFrame(current.reader)) {
-        if (frame.kind === 'message') {
-          this.#events.onMessage(frame, this);
-        } else {
-          this.#reject(`fragmented ${frame.kind} frame`);
-        }
-      }
-      // After a malformed frame the reader is unusable.
-      if (this.#ended) {
-        reassembly.current = null;
+    if (current?.stream !== stream || current.offset !== offset) {
+      return;
+    }
+    current.offset += data.length;
+    current.reader.push(data);
+
+    for (let frame = this.#nextFrame(current.reader); frame !== null; frame = this.#nextFrame(current.reader)) {
+      if (frame.kind === 'message') {
+        this.#events.onMessage(frame, this);
+      } else {
+        this.#closeWithNotice(`fragmented ${frame.kind} frame`);
       }
     }
-    return data.length === bytes;
+    // After a malformed frame the reader is unusable.
+    if (this.#ended) {
+      reassembly.current = null;
+    }
   }
 
   #onFirstFrame(frame: Frame): void {
     if (frame.kind !== 'hello') {
-      this.#reject(`${frame.kind} frame before hello`);
+      this.#closeWithNotice(`${frame.kind} frame before hello`);
       return;
     }
 
@@ -237,7 +245,7 @@ export class InboundConnection {
   #sendPong(): void {
     this.#lastPongMs = nowMs(this.#clock);
     if (this.#connection.bufferedBytes > maxUnreadReplyBytes) {
-      this.#reject(`${formatName(this.from ?? '')} is not reading its replies`);
+      this.#closeWithNotice(`${formatName(this.from ?? '')} is not reading its replies`);
       return;
     }
     const fragments = this.#events.reassembly(this).current;
@@ -254,7 +262,7 @@ export class InboundConnection {
     }
   }
 
-  #reject(description: string, code: NoticeCode = 'bad-connection'): void {
+  #closeWithNotice(description: string, code: NoticeCode = 'bad-connection'): void {
     this.#events.onNotice(`rejected connection: ${description}`, code);
     this.close();
   }

@@ -61,10 +61,13 @@ export function explainClose({
     return { description: `connected, but no response for ${expiredTimeoutMs} ms`, remedy };
   }
 
-  const known = reasonsByCode[error?.code ?? ''];
   const remedy =
-    'Check the `onNotice` output of that node, and whether another program is listening on that port. `tls` must be set on all nodes or none.';
-  return known ?? { description: `connection closed${error === null ? '' : ` with ${error.code}`}`, remedy };
+    'Check the `onNotice` output of that node, and whether another program is listening on that port. ' +
+    '`tls` must be set on all nodes or none.';
+  if (error === null) {
+    return { description: 'connection closed', remedy };
+  }
+  return reasonsByCode[error.code] ?? { description: `connection closed with ${error.code}`, remedy };
 }
 
 /**

@@ -87,8 +87,8 @@ export class PeerIdentities {
     if (peer === undefined || peer.directoryId === directoryId) {
       return null;
     }
-    const description = `${formatName(id)} has a different data directory than before. ${rejoinRemedy(id)}`;
-    return { code: 'directory-mismatch', description };
+    const problem = `${formatName(id)} has a different data directory than before`;
+    return { code: 'directory-mismatch', description: `${problem}. ${rejoinRemedy(id)}` };
   }
 
   /** Returns a rejection if the hello's sender remembers a different directory id for this node. */
@@ -96,8 +96,8 @@ export class PeerIdentities {
     if (toDirectoryId === null || toDirectoryId === this.directoryId) {
       return null;
     }
-    const description = `${formatName(from)} has recorded a different data directory for ${formatName(to)}. ${rejoinRemedy(to)}`;
-    return { code: 'directory-mismatch', description };
+    const problem = `${formatName(from)} has recorded a different data directory for ${formatName(to)}`;
+    return { code: 'directory-mismatch', description: `${problem}. ${rejoinRemedy(to)}` };
   }
 
   /** Returns a rejection if either node's directory is a copy or an old backup. */
@@ -105,12 +105,12 @@ export class PeerIdentities {
     const sender = formatName(from);
     const receiver = formatName(to);
     if (!includesIncarnation(boot, incarnationIds, this.#cluster.peers.get(from)?.start ?? null)) {
-      const description = `the data directory of ${sender} is a copy or an old backup: it lacks the latest incarnation. ${rejoinRemedy(from)}`;
-      return { code: 'directory-mismatch', description };
+      const problem = `the data directory of ${sender} is a copy or an old backup: it lacks the latest incarnation`;
+      return { code: 'directory-mismatch', description: `${problem}. ${rejoinRemedy(from)}` };
     }
     if (!includesIncarnation(this.#boot, this.#incarnationIds, toIncarnation)) {
-      const description = `the data directory of ${receiver} is a copy or an old backup: ${sender} has seen a newer incarnation. ${rejoinRemedy(to)}`;
-      return { code: 'stale-directory', description };
+      const problem = `the data directory of ${receiver} is a copy or an old backup: ${sender} has seen a newer incarnation`;
+      return { code: 'stale-directory', description: `${problem}. ${rejoinRemedy(to)}` };
     }
     return null;
   }
@@ -123,8 +123,9 @@ export class PeerIdentities {
     if (logId === null || this.logId === null || logId === this.logId) {
       return null;
     }
-    const description = `${formatName(from)} belongs to another cluster with the same names (log ID mismatch). Keep one cluster, and add the nodes of the other to it under new names`;
-    return { code: 'cluster-mismatch', description };
+    const problem = `${formatName(from)} belongs to another cluster with the same names (log ID mismatch)`;
+    const remedy = 'Keep one cluster, and add the nodes of the other to it under new names';
+    return { code: 'cluster-mismatch', description: `${problem}. ${remedy}` };
   }
 
   isKnown(id: NodeId): boolean {
@@ -233,6 +234,7 @@ function includesIncarnation(
   if (incarnation === null) {
     return true;
   }
-  const index = incarnationIds.length - 1 - (boot - incarnation.count);
+  const startsAgo = boot - incarnation.count;
+  const index = incarnationIds.length - 1 - startsAgo;
   return index < 0 || incarnationIds[index] === incarnation.id;
 }

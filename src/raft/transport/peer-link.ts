@@ -129,10 +129,11 @@ export class PeerLink {
 
     this.#outage.clearFailures();
     // Keep a working connection if its address is still in the list.
-    this.#addressIndex = Math.max(0, index);
+    const isStillListed = index >= 0;
+    this.#addressIndex = isStillListed ? index : 0;
     if (this.#phase === 'waiting') {
       this.retryNow();
-    } else if (index < 0) {
+    } else if (!isStillListed) {
       this.#connection?.close();
     }
   }
@@ -237,10 +238,8 @@ export class PeerLink {
   #onOpened(connection: Connection): void {
     const { peerNames } = connection;
     if (peerNames !== null && !peerNames.includes(this.#to)) {
-      this.#onRejection(
-        `closed its connection to ${this.#describePeer()}: the certificate was issued to ${peerNames.map(formatName).join(', ')}`,
-        'untrusted',
-      );
+      const problem = `the certificate was issued to ${peerNames.map(formatName).join(', ')}`;
+      this.#onRejection(`closed its connection to ${this.#describePeer()}: ${problem}`, 'untrusted');
       connection.close();
       return;
     }

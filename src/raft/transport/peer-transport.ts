@@ -298,8 +298,8 @@ export class PeerTransport implements Transport {
         addToList(byHost, inbound.host, inbound);
       }
     }
-    const [largestGroup = []] = [...byHost.values()].sort((a, b) => b.length - a.length);
-    const [oldest] = largestGroup;
+    const largestGroup = [...byHost.values()].sort((a, b) => b.length - a.length)[0];
+    const oldest = largestGroup?.[0];
     if (oldest === undefined) {
       return;
     }
@@ -329,7 +329,7 @@ export class PeerTransport implements Transport {
 
   /**
    * Returns the ID of the node that opened a connection. Also works during the handshake, before
-   * `connection.from` is set.
+   * `connection.from` is set. If it has not been admitted, returns '', which is no node's name.
    */
   #nodeIdOf(connection: InboundConnection): NodeId {
     if (connection.from !== null) {
@@ -429,11 +429,12 @@ export class PeerTransport implements Transport {
     }
   }
 
-  #addPeers(members: ReadonlyMap<NodeId, KnownPeer>, onSaved: () => void): void {
+  #addPeers(members: ReadonlyMap<NodeId, KnownPeer>, onSaved?: () => void): void {
     const names = [...members.keys()].map(formatName).join(' and ');
     this.#identities.addPeers(members, this.#saveCallback(`the directory ID of ${names}`, onSaved));
   }
 
+  /** Returns the callback for a write to disk. If that fails, a notice calls the data `text`. */
   #saveCallback(text: string, onSaved: () => void = () => {}): Callback<void> {
     return (outcome) => {
       if (outcome.ok) {
@@ -462,11 +463,12 @@ export class PeerTransport implements Transport {
     }
 
     // Any new id is worth a new hello. It is stored only if a member reports it of a member.
-    const unknown = [...peerDirectoryIds, [from, directoryId] as const].filter(([id]) => !this.#identities.isKnown(id));
+    const reported = [...peerDirectoryIds, [from, directoryId] as const];
+    const unknown = reported.filter(([id]) => !this.#identities.isKnown(id));
     const newClaims = unknown.filter(([id, peerDirectoryId]) => this.#identities.recordClaim(id, peerDirectoryId));
     const members = this.#roster.isPeer(from) ? unknown.filter(([id]) => this.#roster.isPeer(id)) : [];
     if (members.length > 0) {
-      this.#addPeers(toKnownPeers(members), () => {});
+      this.#addPeers(toKnownPeers(members));
     }
     for (const [id] of newClaims) {
       this.#links.get(id)?.restartHandshake();
@@ -484,11 +486,11 @@ export class PeerTransport implements Transport {
     }
     for (const member of members) {
       const link = this.#links.get(member.from);
-      if (link?.problems.length === 0 || !this.#roster.recordRelayed(member)) {
-        continue;
+      const isConnected = link?.problems.length === 0;
+      if (!isConnected && this.#roster.recordRelayed(member)) {
+        this.#syncLinks();
+        link?.retryNow();
       }
-      this.#syncLinks();
-      link?.retryNow();
     }
   }
 
@@ -504,11 +506,15 @@ export class PeerTransport implements Transport {
     const mismatched = [...peerDirectoryIds].filter(
       ([id, peerDirectoryId]) => this.#identities.checkDirectoryId(id, peerDirectoryId) !== null,
     );
-    const before = mismatched.map(([id]) => [id, this.#identities.idOf(id) ?? 0] as const);
-    if (mismatched.length > 0) {
-      this.#addPeers(toKnownPeers(mismatched), () => {});
+    if (mismatched.length === 0) {
+      return;
     }
-    for (const [id, directoryId] of before) {
+    // Only a remembered id can mismatch.
+    const oldIds = mismatched.map(([id]) => ({ id, directoryId: this.#identities.idOf(id)! }));
+    this.#addPeers(toKnownPeers(mismatched));
+
+    // These nodes were admitted with their old ids, which now fail the check.
+    for (const { id, directoryId } of oldIds) {
       this.#disconnect(id, this.#identities.checkDirectoryId(id, directoryId));
     }
   }

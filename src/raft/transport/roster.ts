@@ -1,3 +1,10 @@
+// Which nodes may connect to this one, and where to reach them. A node's address has four sources:
+//
+//   logged       the latest configuration in the log
+//   configured   this node's `peers` setting
+//   advertised   that node's own hello
+//   relayed      its hello to another member, which has passed the address on
+
 import { parseAddress } from '../../base/ports/network.ts';
 import type { Incarnation } from '../codec/directories.ts';
 import type { ConnectionRejection } from '../notices.ts';
@@ -95,6 +102,7 @@ export class Roster {
   readonly #relayed = new Map<NodeId, AdvertisedAddress>();
 
   constructor(self: LocalNodeInfo, configured: ReadonlyMap<NodeId, string>) {
+    // This throws if the address is invalid.
     parseAddress(self.address);
     this.#self = self;
     this.#configuredAddresses = configured;
@@ -153,6 +161,7 @@ export class Roster {
   /** Remembers an accepted node. */
   admit(info: NodeInfo, isAuthenticated: boolean, nowMs: number): void {
     this.#relayed.delete(info.from);
+    // Deleting first moves the node to the end of the map, so that it is evicted last.
     this.#admitted.delete(info.from);
     this.#admitted.set(info.from, { info, isAuthenticated, admittedMs: nowMs });
     this.#evictUnknownNodes();
@@ -244,7 +253,8 @@ export class Roster {
     if (this.#peers.has(from)) {
       return true;
     }
-    if (configurationIndex <= (this.#configurationIndex ?? 0)) {
+    const hasNewerConfiguration = configurationIndex > (this.#configurationIndex ?? 0);
+    if (!hasNewerConfiguration) {
       return false;
     }
     if (isAuthenticated) {
@@ -254,6 +264,7 @@ export class Roster {
     return isJoining && (this.#configuredAddresses.size === 0 || this.#configuredAddresses.has(from));
   }
 
+  /** Forgets all non-members but the newest `maxUnknownNodes`. */
   #evictUnknownNodes(): void {
     const unknown = [...this.#admitted.keys()].filter((id) => !this.#peers.has(id));
     for (const id of unknown.slice(0, -maxUnknownNodes)) {

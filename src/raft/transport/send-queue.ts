@@ -36,7 +36,7 @@ export class SendQueue {
    * the queue have been sent.
    */
   #stream = 0;
-  #offset = 0;
+  #headOffset = 0;
   /**
    * The current period of saturation. `scoreMs` rises while the link is saturated and falls
    * otherwise, and the period ends at 0.
@@ -77,9 +77,10 @@ export class SendQueue {
    * finish on a link that breaks often.
    */
   resume(received: FragmentPosition | null): void {
-    const offset = received?.stream === this.#stream ? Math.min(received.offset, this.#offset) : 0;
-    this.#ordered.bytes += this.#offset - offset;
-    this.#offset = offset;
+    const offset = received?.stream === this.#stream ? Math.min(received.offset, this.#headOffset) : 0;
+    const lostBytes = this.#headOffset - offset;
+    this.#ordered.bytes += lostBytes;
+    this.#headOffset = offset;
   }
 
   /**
@@ -123,14 +124,15 @@ export class SendQueue {
         writes.push([...batch, this.#ping(isBacklogged)]);
         batch = [];
       }
-      if (sentFrames === frames.length || (isPaced && this.#window.freeBytes <= 0)) {
+      const isWindowFull = isPaced && this.#window.freeBytes <= 0;
+      if (sentFrames === frames.length || isWindowFull) {
         break;
       }
       const frame = present(frames[sentFrames], 'the send queue must not be empty');
       const maxBytes = isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length;
       batch.push(...this.#nextPart(frame, maxBytes));
       // The offset wraps to 0 with the last byte of a frame.
-      if (this.#offset === 0) {
+      if (this.#headOffset === 0) {
         sentFrames++;
       }
       if (batch.length >= framesPerWrite) {
@@ -147,9 +149,9 @@ export class SendQueue {
 
   /** Returns the whole frame if it fits in `maxBytes`, and its next fragment otherwise. */
   #nextPart(frame: Uint8Array, maxBytes: number): Uint8Array[] {
-    const offset = this.#offset;
+    const offset = this.#headOffset;
     const bytes = Math.min(maxBytes, frame.length - offset);
-    this.#offset = (offset + bytes) % frame.length;
+    this.#headOffset = (offset + bytes) % frame.length;
     this.#ordered.bytes -= bytes;
     this.#window.onSent(bytes);
 
@@ -182,7 +184,8 @@ export class SendQueue {
   #sampleSaturation(): void {
     const period = this.#saturation;
     const isSaturated = this.isBacklogged || this.#window.isCongested(nowMs(this.#clock));
-    period.scoreMs = Math.min(saturationNoticeMs, period.scoreMs + (isSaturated ? pingIntervalMs : -pingIntervalMs));
+    const changeMs = isSaturated ? pingIntervalMs : -pingIntervalMs;
+    period.scoreMs = Math.min(saturationNoticeMs, period.scoreMs + changeMs);
     period.elapsedMs += pingIntervalMs;
     period.acknowledgedBytes += this.#tickBytes;
     this.#tickBytes = 0;
@@ -197,9 +200,9 @@ export class SendQueue {
     period.isReported = true;
     const megabitsPerSecond = (8 * period.acknowledgedBytes) / period.elapsedMs / 1000;
     const rate = `${megabitsPerSecond.toFixed(1)} Mbit/s`;
-    this.#onSaturated(
-      `the connection has been saturated at ${rate} for ${Math.round(period.elapsedMs / 1000)} s, so that node is lagging. Send less data, or increase the bandwidth.`,
-    );
+    const seconds = Math.round(period.elapsedMs / 1000);
+    const problem = `the connection has been saturated at ${rate} for ${seconds} s, so that node is lagging`;
+    this.#onSaturated(`${problem}. Send less data, or increase the bandwidth.`);
   }
 
   #ping(isBacklogged: boolean): Uint8Array {

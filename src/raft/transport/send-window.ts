@@ -53,9 +53,9 @@ export class SendWindow {
    * Byte offsets in the connection's stream: of the last byte sent, of the last ping sent, and of
    * the last ping acknowledged.
    */
-  #sent = 0;
+  #sentOffset = 0;
   #lastPingOffset = 0;
-  #acknowledged = 0;
+  #acknowledgedOffset = 0;
   #acknowledgedMs = 0;
   /** The peak number of bytes in flight since the send window last shrank for lack of use. */
   #peakBytes = 0;
@@ -72,7 +72,7 @@ export class SendWindow {
 
   /** The bytes that may be sent now. Negative if the window is exceeded. */
   get freeBytes(): number {
-    return this.#limitBytes - (this.#sent - this.#acknowledged);
+    return this.#limitBytes - (this.#sentOffset - this.#acknowledgedOffset);
   }
 
   /**
@@ -88,29 +88,30 @@ export class SendWindow {
    * hurry, and pings cost throughput.
    */
   needsPing(isBacklogged: boolean): boolean {
-    return this.#sent - this.#lastPingOffset >= this.fragmentBytes * (isBacklogged ? 1 : 2);
+    return this.#sentOffset - this.#lastPingOffset >= this.fragmentBytes * (isBacklogged ? 1 : 2);
   }
 
   /** Whether the oldest unanswered ping is overdue, which indicates queueing in the network. */
   isCongested(nowMs: number): boolean {
-    return nowMs - (this.#pings[0]?.sentMs ?? nowMs) > this.#baseRttMs + this.#queueDelayMs / 2;
+    const [oldest] = this.#pings;
+    return oldest !== undefined && nowMs - oldest.sentMs > this.#baseRttMs + this.#queueDelayMs / 2;
   }
 
   onSent(bytes: number): void {
-    this.#sent += bytes;
-    this.#peakBytes = Math.max(this.#peakBytes, this.#sent - this.#acknowledged);
+    this.#sentOffset += bytes;
+    this.#peakBytes = Math.max(this.#peakBytes, this.#sentOffset - this.#acknowledgedOffset);
   }
 
   /** Records a ping and returns its sequence number. */
   onPing(nowMs: number, wasBacklogged: boolean): number {
     const sequence = ++this.#sequence;
-    const position = this.#sent;
+    const position = this.#sentOffset;
     this.#lastPingOffset = position;
     this.#pings.push({
       sequence,
       sentMs: nowMs,
       position,
-      inFlightBytes: position - this.#acknowledged,
+      inFlightBytes: position - this.#acknowledgedOffset,
       wasBacklogged,
     });
     return sequence;
@@ -122,15 +123,16 @@ export class SendWindow {
    */
   onPong(sequence: number, nowMs: number, isBacklogged: boolean): number {
     const index = this.#pings.findIndex((sent) => sent.sequence === sequence);
-    const ping = this.#pings.splice(0, index + 1).at(-1);
-    if (ping === undefined) {
+    if (index === -1) {
       return 0;
     }
+    const ping = this.#pings[index]!;
+    this.#pings.splice(0, index + 1);
 
     this.#adapt(ping, nowMs, isBacklogged);
-    const bytes = ping.position - this.#acknowledged;
+    const bytes = ping.position - this.#acknowledgedOffset;
     this.#acknowledgedMs = nowMs;
-    this.#acknowledged = ping.position;
+    this.#acknowledgedOffset = ping.position;
     return bytes;
   }
 
@@ -151,23 +153,29 @@ export class SendWindow {
     // If all pings are acknowledged while data is queued, the delay came from a busy event loop and
     // the link is idle, so grow the window.
     const isIdle = isBacklogged && this.#pings.length === 0;
-    const factor = isIdle ? maxGrowthFactor : Math.min(maxGrowthFactor, (this.#baseRttMs + this.#queueDelayMs) / rttMs);
+    const allowedRttMs = this.#baseRttMs + this.#queueDelayMs;
+    const factor = isIdle ? maxGrowthFactor : Math.min(maxGrowthFactor, allowedRttMs / rttMs);
     if (factor < 1) {
       this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
       return;
     }
 
-    const bytes = position - this.#acknowledged;
+    const bytes = position - this.#acknowledgedOffset;
+    // The extra millisecond avoids a division by zero.
+    const sinceLastPongMs = nowMs - this.#acknowledgedMs + 1;
     // Without a backlog the send window was not filled, so estimate its size from the measured
     // delivery rate. A larger window needs fewer pings.
-    const measuredBytes = wasBacklogged
-      ? factor * inFlightBytes
-      : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
-    const neededBytes = wanBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
+    const measuredBytes = wasBacklogged ? factor * inFlightBytes : (bytes * this.#queueDelayMs) / sinceLastPongMs;
+    const maxBytes = this.#growthLimitBytes(isIdle ? rttMs : this.#baseRttMs);
+    this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
+  }
+
+  /** The window grows beyond a harmless size only if a long link or a heavy load needs that. */
+  #growthLimitBytes(rttMs: number): number {
     // Even a degraded link drains this much in three queue delays, or half an election timeout.
     const harmlessBytes = 3 * this.#queueDelayMs * degradedBytesPerMs;
-    const maxBytes = Math.max(harmlessBytes, neededBytes, this.#sustainedBytes);
-    this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
+    const longLinkBytes = wanBytesPerMs * rttMs;
+    return Math.max(harmlessBytes, longLinkBytes, this.#sustainedBytes);
   }
 
   /**
@@ -180,10 +188,11 @@ export class SendWindow {
       return;
     }
 
-    this.#sustainedBytes = (sustainedMs * (this.#acknowledged - this.#lastDecay.position)) / Math.max(1, elapsedMs);
-    this.#lastDecay = { atMs: nowMs, position: this.#acknowledged };
+    this.#sustainedBytes =
+      (sustainedMs * (this.#acknowledgedOffset - this.#lastDecay.position)) / Math.max(1, elapsedMs);
+    this.#lastDecay = { atMs: nowMs, position: this.#acknowledgedOffset };
     this.#resize(Math.min(this.#limitBytes, peakHeadroom * this.#peakBytes));
-    this.#peakBytes = this.#sent - this.#acknowledged;
+    this.#peakBytes = this.#sentOffset - this.#acknowledgedOffset;
   }
 
   #resize(bytes: number): void {
