@@ -59,6 +59,7 @@ function uniform([minUs, maxUs]: Range): DelayDistribution {
  */
 export function simulationCost({ nodes, timeLimitMs, rate, script }: RunSpec): number {
   const operations = script?.operations.length ?? (rate * timeLimitMs) / 1000;
+  // Starting the cluster counts as one idle second, and so do 30 operations.
   return (1 + timeLimitMs / 1000 + operations / 30) * (nodes.length / 3);
 }
 
@@ -143,6 +144,7 @@ export async function simulateUnchecked(
     });
     await driveRun(cluster, run);
     return {
+      // TypeScript does not see that `onStart` has assigned the writer.
       operations: (writer as HistoryWriter | null)?.operations ?? [],
       historySha256: hash.digest('hex'),
       virtualNs: clock.nowNs(),

@@ -96,6 +96,7 @@ export class HistoryBuilder {
   readonly #remedy: string;
 
   readonly #orderCheck = new OrderCheck();
+  /** The operations that have not been drained. `#count` includes the drained ones. */
   #operations: DraftOperation[] = [];
   #count = 0;
   #isInOrder = true;
@@ -104,6 +105,7 @@ export class HistoryBuilder {
    * file. Null until the first client invocation.
    */
   #mayHaveKeys: boolean | null = null;
+  /** Null until the first timestamp. */
   #timescale: Timescale | null = null;
   /** Each operation's `index` field, or null if any operation lacks one. */
   #fileIndices: LineMap | null = new LineMap();
@@ -145,6 +147,7 @@ export class HistoryBuilder {
     }
 
     if (isMissing(normalized['start'])) {
+      // A native record already has the shape of an operation.
       const operation = isNative ? (normalized as unknown as DraftOperation) : toOperation(normalized, this.#count);
       this.#addEvent(operation, normalized, location);
     } else {
@@ -190,13 +193,13 @@ export class HistoryBuilder {
     }
 
     warnings.push(...this.#fieldWarnings());
-    warnings.push(...(this.#isInOrder ? this.#collectWarnings() : this.#sortOperations()));
-    return {
-      operations: this.#mayHaveKeys
-        ? splitIndependentKeys(this.#operations, { hasCallRecords: this.#splitCompletions.size > 0 })
-        : this.#operations,
-      warnings,
-    };
+    warnings.push(...(this.#isInOrder ? this.#orderWarnings() : this.#sortOperations()));
+
+    if (!this.#mayHaveKeys) {
+      return { operations: this.#operations, warnings };
+    }
+    const hasCallRecords = this.#splitCompletions.size > 0;
+    return { operations: splitIndependentKeys(this.#operations, { hasCallRecords }), warnings };
   }
 
   /** Creates an error that includes the file location. */
@@ -219,11 +222,13 @@ export class HistoryBuilder {
     if (first === undefined) {
       return;
     }
-    throw this.parseError(
-      `unknown ${refused.length === 1 ? 'field' : 'fields'} ${refused.map(quoteValue).join(', ')}`,
-      location,
-      `The known fields are ${[...knownFields].join(', ')}. Map a field to one of them with \`--rename ${first}=FIELD\`, or drop it with \`--rename ${first}=\`.`,
-    );
+    const noun = refused.length === 1 ? 'field' : 'fields';
+    const names = refused.map(quoteValue).join(', ');
+    const known = [...knownFields].join(', ');
+    const remedy =
+      `The known fields are ${known}. ` +
+      `Map a field to one of them with \`--rename ${first}=FIELD\`, or drop it with \`--rename ${first}=\`.`;
+    throw this.parseError(`unknown ${noun} ${names}`, location, remedy);
   }
 
   #fieldWarnings(): string[] {
@@ -239,7 +244,7 @@ export class HistoryBuilder {
   }
 
   /** Warnings about irregularities that did not prevent the file from being read. */
-  #collectWarnings(): string[] {
+  #orderWarnings(): string[] {
     if (this.#timescale === null && this.#orderCheck.isSuspiciouslySequential) {
       return [
         `${this.#file}: no two calls overlap. If your program writes both lines of a call when it returns, add times, or the verdict may be wrong`,
@@ -265,11 +270,8 @@ export class HistoryBuilder {
       this.#hasProcessField = true;
     }
 
-    if (this.#isPartial && operation.type === 'invoke') {
-      this.#invokedProcesses.add(operation.process);
-    } else if (this.#isPartial && !this.#invokedProcesses.has(operation.process)) {
-      this.#orphanTypes.set(operation, operation.type);
-      operation.type = 'info';
+    if (this.#isPartial) {
+      this.#demoteIfOrphan(operation);
     }
 
     // Some programs put a completion's result in `result` instead of `value`.
@@ -277,7 +279,17 @@ export class HistoryBuilder {
       operation.value = fields['result'];
     }
     this.#setTime(operation, fields['time']);
-    this.#add(operation, location, index);
+    this.#append(operation, location, index);
+  }
+
+  /** Changes a completion to `info` if its process has invoked nothing yet. See `#orphanTypes`. */
+  #demoteIfOrphan(operation: DraftOperation): void {
+    if (operation.type === 'invoke') {
+      this.#invokedProcesses.add(operation.process);
+    } else if (!this.#invokedProcesses.has(operation.process)) {
+      this.#orphanTypes.set(operation, operation.type);
+      operation.type = 'info';
+    }
   }
 
   /**
@@ -287,10 +299,11 @@ export class HistoryBuilder {
   #addCall(fields: Fields, location: FileLocation): void {
     const { start, end, process, index } = fields;
     const hasReturned = !isMissing(end);
+    // A call without a process gets one of its own, because it may overlap any other call.
     const normalized = { ...fields, process: process ?? `line ${location.line}`, f: fields['f'] ?? 'txn' };
     const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
-    this.#add(invocation, location, index);
+    this.#append(invocation, location, index);
 
     const completion = toOperation({ ...normalized, ...outcomeOfCall(normalized) }, this.#count);
     // A call that never returned has no end time, so use its start time. This does not limit when
@@ -312,7 +325,7 @@ export class HistoryBuilder {
       );
     }
     this.#splitCompletions.add(this.#count);
-    this.#add(completion, location, index);
+    this.#append(completion, location, index);
 
     // Records of whole calls always need sorting at the end, even if their times are in order. A
     // call that starts exactly when another ends counts as overlapping it, so its invocation must
@@ -322,7 +335,7 @@ export class HistoryBuilder {
     }
   }
 
-  #add(operation: DraftOperation, { line }: FileLocation, fileIndex: unknown): void {
+  #append(operation: DraftOperation, { line }: FileLocation, fileIndex: unknown): void {
     const index = this.#count++;
     if (operation.type !== 'info' && operation.process !== 'nemesis') {
       if (operation.type === 'invoke') {
@@ -365,11 +378,14 @@ export class HistoryBuilder {
    */
   #changeTimescale(timestamp: Timestamp): void {
     const before = this.#timescale!;
-    if (this.#operations.length < this.#count) {
+    if (this.#hasDrained()) {
       throw new OutOfOrderError();
     }
-    const earliest = this.#operations.find(({ time }) => time !== undefined)?.time;
-    this.#timescale = new Timescale(earliest === undefined ? timestamp : before.fromNs(earliest), true);
+
+    const firstNs = this.#operations.find(({ time }) => time !== undefined)?.time;
+    const firstTimestamp = firstNs === undefined ? timestamp : before.fromNs(firstNs);
+    const hasFractions = true;
+    this.#timescale = new Timescale(firstTimestamp, hasFractions);
     for (const operation of this.#operations) {
       if (operation.time === undefined) {
         continue;
@@ -385,9 +401,14 @@ export class HistoryBuilder {
    */
   #markUnordered(): void {
     this.#isInOrder = false;
-    if (this.#operations.length < this.#count) {
+    if (this.#hasDrained()) {
       throw new OutOfOrderError();
     }
+  }
+
+  /** Whether `drain` has handed on operations, which can no longer be changed or reordered. */
+  #hasDrained(): boolean {
+    return this.#operations.length < this.#count;
   }
 
   /** Sorts the buffered operations and returns any warnings. */
@@ -439,7 +460,7 @@ export class HistoryBuilder {
       }
     }
     const isTimed = entries.every(({ operation }) => operation.time !== undefined);
-    return isTimed ? entries.toSorted((a, b) => (a.operation.time ?? 0) - (b.operation.time ?? 0)) : entries;
+    return isTimed ? entries.toSorted((a, b) => a.operation.time! - b.operation.time!) : entries;
   }
 
   /**
@@ -451,6 +472,7 @@ export class HistoryBuilder {
     this.#operations = entries.map(({ operation, line }, index) => {
       this.lines.add(index, line);
       operation.index = index;
+      // A completion that got no name from an invocation must be a transaction.
       if (operation.f === '') {
         if (operation.type === 'ok' && !Array.isArray(operation.value)) {
           throw this.parseError(missingNameMessage, { line });
@@ -467,8 +489,8 @@ export class HistoryBuilder {
 
 /** The `type` and `value` of the completion in a record that describes a whole call. */
 function outcomeOfCall({ f, type, value, result, error, end }: Fields): Fields {
-  // A transaction that only writes has nothing to return, so a null `result` stands for its
-  // `value`. So it does if that has the reads filled in.
+  // A transaction with a null `result` keeps its `value` if that lacks nothing: it only writes, or
+  // its reads are already filled in.
   const isResultInValue = result === undefined || (result === null && f === 'txn' && !hasOnlyPendingReads(value));
   // Some programs set `error` to an empty string on success.
   const hasSucceeded = !isMissing(end) && (isMissing(error) || error === '');

@@ -65,6 +65,7 @@ interface Event {
   readonly entry: HistoryEntry;
   readonly timestamp: number;
   readonly isInvocation: boolean;
+  /** For a completion, its invocation, once the two have been matched. */
   invocation: Event | null;
   /** The event's sequence number within its process. Null if the process has overlapping calls. */
   sequence: number | null;
@@ -76,6 +77,9 @@ interface Event {
   lane: number;
 }
 
+/** An invocation, followed by its completion if it has one. */
+type Call = Event[];
+
 function toEvents(entries: readonly HistoryEntry[]): Event[] {
   const isTimed = entries.some((entry) => isTimedClient(entry));
   const ordered = isTimed ? entries : sortByIndex(entries);
@@ -86,6 +90,7 @@ function toEvents(entries: readonly HistoryEntry[]): Event[] {
     if (isTimed && operation.time === undefined && operation.process !== 'nemesis') {
       throw missingTimeError(line);
     }
+    // A nemesis operation without a time takes that of the line before it.
     time = operation.time ?? time;
 
     const event: Event = {
@@ -147,8 +152,9 @@ function groupByProcess(events: readonly Event[]): Map<Operation['process'], Eve
  * numbers its events in order and stores the numbers in `sequence`.
  */
 function sequenceEvents(events: readonly Event[]): void {
-  // A call is its invocation, followed by its completion if it has one. Call records come paired.
-  const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation!, end]);
+  // The events of call records come paired. The others must be paired here.
+  const pairedCompletions = events.filter(({ invocation }) => invocation !== null);
+  const calls = pairedCompletions.map((completion): Call => [completion.invocation!, completion]);
   const pairedEvents = new Set(calls.flat());
   calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
   calls.sort((a, b) => startTime(a) - startTime(b) || endTime(a) - endTime(b));
@@ -163,13 +169,12 @@ function sequenceEvents(events: readonly Event[]): void {
   }
 }
 
-/** A call's invocation time if `end` is 0, or its completion time if `end` is 1. */
-function startTime(call: readonly Event[]): number {
+function startTime(call: Call): number {
   return call[0]!.timestamp;
 }
 
 /** A call without a completion ends when it starts. */
-function endTime(call: readonly Event[]): number {
+function endTime(call: Call): number {
   return call.at(-1)!.timestamp;
 }
 
@@ -178,29 +183,30 @@ function endTime(call: readonly Event[]): number {
  * calls. A process makes one call at a time, so events with equal timestamps are taken in the order
  * that alternates invocations and completions, regardless of their line order.
  */
-function pairEvents(events: readonly Event[]): Event[][] {
-  const calls: Event[][] = [];
+function pairEvents(events: readonly Event[]): Call[] {
+  const calls: Call[] = [];
   let open: Event | null = null;
   for (const group of groupByTimestamp(events)) {
     const invocations = group.filter(({ isInvocation }) => isInvocation).values();
     const completions = group.filter(({ isInvocation }) => !isInvocation).values();
-    let begin = invocations.next().value;
-    let end = completions.next().value;
+    let invocation = invocations.next().value;
+    let completion = completions.next().value;
 
-    while (begin !== undefined || end !== undefined) {
-      if (open === null && begin !== undefined) {
-        open = begin;
-        calls.push([begin]);
-        begin = invocations.next().value;
-      } else if (end !== undefined) {
+    while (invocation !== undefined || completion !== undefined) {
+      if (open === null && invocation !== undefined) {
+        open = invocation;
+        calls.push([invocation]);
+        invocation = invocations.next().value;
+      } else if (completion !== undefined) {
         if (open !== null) {
-          calls.at(-1)?.push(end);
+          calls.at(-1)?.push(completion);
         }
-        match(open, end);
+        linkCompletion(open, completion);
         open = null;
-        end = completions.next().value;
-      } else if (open !== null && begin !== undefined) {
-        throw overlapError(open.entry, begin.entry);
+        completion = completions.next().value;
+      } else {
+        // A call is pending, and only invocations are left at this timestamp.
+        throw overlapError(open!.entry, invocation!.entry);
       }
     }
   }
@@ -211,8 +217,8 @@ function pairEvents(events: readonly Event[]): Event[][] {
  * Links a completion to its process's pending invocation. Throws if there is none, or if they
  * differ.
  */
-function match(open: Event | null, end: Event): void {
-  const { operation, line } = end.entry;
+function linkCompletion(open: Event | null, completion: Event): void {
+  const { operation, line } = completion.entry;
   if (open === null) {
     // An `info` with no invocation is a note and does not complete a call.
     if (operation.type === 'info') {
@@ -234,7 +240,7 @@ function match(open: Event | null, end: Event): void {
       'A completion must have the same f, key and micro-operations as its invocation. Use a separate process for each concurrent call.',
     );
   }
-  end.invocation = open;
+  completion.invocation = open;
 }
 
 /**
@@ -278,7 +284,8 @@ function longestChain(events: readonly Event[]): ReadonlySet<Event> {
  */
 function withClockError(events: readonly Event[], errorNs: number): readonly Event[] {
   const clients = events.filter(isClientEvent);
-  const nodes = new Map(clients.map((event) => [event.invocation, event.entry.operation.node]));
+  // Either half of a call may name its node. This gives an invocation the node of its completion.
+  const completionNodes = new Map(clients.map((event) => [event.invocation, event.entry.operation.node]));
   for (const [position, event] of events.entries()) {
     const { operation, line } = event.entry;
     if (operation.process === 'nemesis') {
@@ -287,7 +294,7 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
     if (operation.time === undefined) {
       throw skewWithoutTimesError(line);
     }
-    const node = operation.node ?? event.invocation?.entry.operation.node ?? nodes.get(event);
+    const node = operation.node ?? event.invocation?.entry.operation.node ?? completionNodes.get(event);
     operation.recorded = { position, process: operation.process, node };
   }
 
@@ -314,6 +321,7 @@ function splitOverlappingCalls(events: readonly Event[]): void {
       const free = isLaneBusy.indexOf(false);
       event.lane = free < 0 ? isLaneBusy.length : free;
     }
+    // An invocation occupies its lane, and its completion frees it.
     isLaneBusy[begin.lane] = event.isInvocation;
     if (begin.lane > 0) {
       operation.process = `${operation.process}#${begin.lane + 1}`;

@@ -29,12 +29,14 @@ export function parseTimestamp(time: unknown): Timestamp | null {
   return parseIsoNs(text);
 }
 
+const isoDate = /(\d{4})-(\d\d)-(\d\d)/;
+const isoTime = /(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?/;
+const isoZone = /Z|([+-])(\d\d):?(\d\d)?/;
 /**
  * Such as `2026-01-31T12:00:00.123456+01:00`. The seconds, their fraction and the zone are
  * optional.
  */
-const isoDateTime =
-  /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?\s*(?:Z|([+-])(\d\d):?(\d\d)?)?$/i;
+const isoDateTime = new RegExp(`^${isoDate.source}[T ]${isoTime.source}\\s*(?:${isoZone.source})?$`, 'i');
 
 /** Nanoseconds since the Unix epoch, or null if the text is not an ISO 8601 date and time. */
 function parseIsoNs(text: string): bigint | null {
@@ -82,6 +84,8 @@ export class Timescale {
     const epoch = epochUnits.find(
       ({ from, to, allowsIntegers }) => first >= from && first < to && (allowsIntegers || hasFractions),
     );
+    // Unix times and negative times count from the first one. Others are already relative to a
+    // start.
     this.#originInFile = epoch !== undefined || first < 0 ? first : 0;
     this.#nsPerUnit = epoch?.nsPerUnit ?? (hasFractions ? 1e9 : 1);
     this.#allowsFractions = hasFractions || epoch !== undefined;

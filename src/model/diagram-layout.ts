@@ -49,6 +49,9 @@ export interface Label {
 /** The height of the area above the lifelines, in pixels. */
 export const headerHeight = 34;
 
+/** The imaginary row before the first step, where the lifelines begin. */
+const topRow = -1;
+
 // Distances are in pixels.
 const firstX = 64;
 const lifelineGap = 130;
@@ -116,7 +119,7 @@ interface SentMessage {
   readonly y: number;
   /** The zero-based position of this message among those sent in the same step. */
   readonly index: number;
-  isDelivered: boolean;
+  hasArrow: boolean;
 }
 
 class Layout {
@@ -151,8 +154,9 @@ class Layout {
         this.#marks.push({ kind: kind === 'crash' ? 'cross' : 'dot', x: this.#x(index), y });
       }
       // Place the step's label on the side of the lifeline with fewer outgoing arrows.
-      const toRight = sent.filter(({ to }) => to > lifeline).length;
-      this.#label(lifeline, 2 * toRight > sent.length ? 'left' : 'right', label, labelShifts.event);
+      const rightwardCount = sent.filter(({ to }) => to > lifeline).length;
+      const side = rightwardCount > sent.length / 2 ? 'left' : 'right';
+      this.#placeLabel(lifeline, side, label, labelShifts.event);
     }
 
     for (const index of [lifeline, ...others]) {
@@ -164,13 +168,14 @@ class Layout {
       }
     }
     for (const [index, { id, to, label: text }] of sent.entries()) {
-      this.#sent.push({ id, from: lifeline, to, label: text, y, index, isDelivered: false });
+      this.#sent.push({ id, from: lifeline, to, label: text, y, index, hasArrow: false });
     }
 
-    this.#y += this.#compact?.rowHeights[this.#rows.length - 1] ?? rowHeight;
     if (this.#compact !== null) {
+      this.#y += this.#compact.rowHeights[this.#rows.length - 1] ?? rowHeight;
       return;
     }
+    this.#y += rowHeight;
     for (const note of notes) {
       this.#addRightLabel('note', lifeline, this.#y - rowHeight + noteHeight + baselineOffset, note);
       this.#y += noteHeight;
@@ -183,7 +188,7 @@ class Layout {
       this.#endDowntime(lifeline, bottom);
     }
     for (const sent of this.#sent) {
-      if (!sent.isDelivered) {
+      if (!sent.hasArrow) {
         this.#addInFlightArrow(sent);
       }
     }
@@ -212,22 +217,24 @@ class Layout {
     label: string,
   ): void {
     const duplicates = this.#sent.filter(({ id, to }) => id === message.id && to === receiver);
-    const sent = duplicates.find(({ isDelivered }) => !isDelivered) ?? duplicates.at(-1);
+    const sent = duplicates.find(({ hasArrow }) => !hasArrow) ?? duplicates.at(-1);
     if (sent !== undefined) {
-      sent.isDelivered = true;
+      sent.hasArrow = true;
     }
 
     const fromX = this.#x(message.from);
-    const lifelineX = this.#x(receiver);
+    const direction = Math.sign(receiver - message.from);
     // A cross lies just short of the receiver, so that it is never on another lifeline.
-    const toX = kind === 'lost' ? this.#x(receiver - lostShortfall * Math.sign(receiver - message.from)) : lifelineX;
+    const shortfall = kind === 'lost' ? lostShortfall : 0;
+    const toX = this.#x(receiver - shortfall * direction);
     // A message that no step sent was in flight from the start, so its arrow begins at the top of
     // the diagram.
-    const fromY = sent?.y ?? this.#rowY(message.sentIn ?? -1);
+    const fromY = sent?.y ?? this.#rowY(message.sentIn ?? topRow);
     this.#arrows.push({ kind, fromX, fromY, toX, toY: this.#y, label });
 
     const text = kind === 'lost' ? `lost: ${label}` : label;
-    const isShifted = this.#label(receiver, message.from <= receiver ? 'right' : 'left', text, labelShifts.message);
+    const farSide = message.from <= receiver ? 'right' : 'left';
+    const isShifted = this.#placeLabel(receiver, farSide, text, labelShifts.message);
     if (isShifted) {
       this.#y += labelShifts.message;
     }
@@ -269,7 +276,7 @@ class Layout {
    * the right and is offset vertically by `shift` pixels to clear the arrows there.
    * Returns whether it moved.
    */
-  #label(lifeline: number, side: 'left' | 'right', text: string, shift: number): boolean {
+  #placeLabel(lifeline: number, side: 'left' | 'right', text: string, shift: number): boolean {
     if (this.#compact !== null) {
       return false;
     }

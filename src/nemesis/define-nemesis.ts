@@ -142,30 +142,19 @@ function createFault<Observation>(
     nodes: names.map((node) => new TestedNode(node, cluster, actionTimeoutMs)),
     options,
     plan: cluster.plan,
-    cluster: {
-      kill: (node) => {
-        stopped.add(node);
-        return cluster.kill(node);
-      },
-      restart: (node) => cluster.restart(node),
-      pause: (node, method) => {
-        stopped.add(node);
-        return cluster.pause(node, method);
-      },
-      resume: (node) => cluster.resume(node),
-      cut: (links) => cluster.partitions.cut(fault, links),
-    },
+    cluster: clusterControls(cluster, fault, stopped),
   });
 
+  // A node that did not respond before the fault has no baseline, and so cannot show an effect.
   const before = new Map<string, Observation>();
   const collectEvidence = async (phase: string): Promise<Evidence> => {
-    const observation = await Promise.all(names.map((node) => observeNode(definition, cluster, node)));
+    const observations = await Promise.all(names.map((node) => observeNode(definition, cluster, node)));
     const effective = names.some((node, index) => {
       const baseline = before.get(node);
-      return baseline !== undefined && definition.hasEffect(baseline, observation[index] ?? null);
+      return baseline !== undefined && definition.hasEffect(baseline, observations[index] ?? null);
     });
-    const evidence = names.map((node, index) => `${node}: ${phase}, ${formatObservation(observation[index])}`);
-    return { evidence, effective, observed: { [phase]: observation } };
+    const evidence = names.map((node, index) => `${node}: ${phase}, ${formatObservation(observations[index])}`);
+    return { evidence, effective, observed: { [phase]: observations } };
   };
 
   return {
@@ -185,9 +174,9 @@ function createFault<Observation>(
       const baselines = names.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
       const failed = error === null ? [] : [`inject failed: ${error}`];
       return {
-        ...during,
         evidence: [...baselines, ...failed, ...during.evidence],
         effective: during.effective && error === null,
+        observed: during.observed,
       };
     },
 
@@ -204,6 +193,23 @@ function createFault<Observation>(
       }
       return { ...during, evidence: [...during.evidence, `heal failed: ${error}`], stillActive: true };
     },
+  };
+}
+
+/** The functions of `fault.cluster`. Each node that they kill or pause is added to `stopped`. */
+function clusterControls(cluster: Cluster, faultName: string, stopped: Set<string>): InjectionContext['cluster'] {
+  return {
+    kill: (node) => {
+      stopped.add(node);
+      return cluster.kill(node);
+    },
+    restart: (node) => cluster.restart(node),
+    pause: (node, method) => {
+      stopped.add(node);
+      return cluster.pause(node, method);
+    },
+    resume: (node) => cluster.resume(node),
+    cut: (links) => cluster.partitions.cut(faultName, links),
   };
 }
 

@@ -103,7 +103,8 @@ class Rounds implements RunningNemesis {
   }
 
   /**
-   * Another nemesis's first fault must be undisturbed, unless `until=` would then leave no time.
+   * Whether to hold back while another nemesis tests failover with the run's first fault, which
+   * must be undisturbed. A nemesis whose `until=` is about to pass goes ahead anyway.
    */
   #mustYieldToFailoverTest({ untilMs }: RecurringSchedule): boolean {
     const isTesting = this.#ports.failoverTest?.isDone === false && !this.#window.injectsFirstFault;
@@ -144,6 +145,7 @@ class Rounds implements RunningNemesis {
       let steppingNode: string | undefined;
       if (trigger !== undefined && trigger !== 'election') {
         steppingNode = await this.#awaitTrigger(trigger, round);
+        // Only the first fault goes ahead without its trigger.
         if (steppingNode === undefined && round > 1) {
           return;
         }
@@ -162,8 +164,10 @@ class Rounds implements RunningNemesis {
       return triggerDelayMs(this.#random, maxElectionDelayMs);
     }
     if (schedule.trigger !== undefined) {
+      // On average, the pause is as long as a fault.
       return 2 * schedule.forMs * this.#random.fraction();
     }
+    // The run's first fault comes as early as possible. Others wait one to three times as long.
     const factor = this.#isFirstFault(round) ? 1 : 1 + 2 * this.#random.fraction();
     return minGapMs(schedule) * factor;
   }
@@ -236,7 +240,10 @@ class Rounds implements RunningNemesis {
       number: round,
       forMs: this.#nemesis.schedule.forMs,
       load: present(this.#ports.load, 'a sequence of faults requires control of the load'),
-      inject: (target) => this.#injectInSequence(`${this.#name}-${round}.${++faultCount}`, target),
+      inject: (target) => {
+        faultCount++;
+        return this.#injectInSequence(`${this.#name}-${round}.${faultCount}`, target);
+      },
       sleep: (durationMs) => wait.sleep(Math.min(durationMs, Math.max(0, wait.remainingMs()))),
       poll: (timeoutMs, attempt) => wait.poll(timeoutMs, attempt),
     });

@@ -6,7 +6,11 @@ import type { NemesisOptions, Schedule } from './nemesis.ts';
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
   every:
-    'mean interval between fault starts (default: 10 s, or the time limit if shorter); election: each fault lasts until a new leader is elected, and the next starts immediately; write: each starts once all nodes have acknowledged a write; candidacy, snapshot, catch-up, start, config-change: each starts when a node takes that step, and targets that node first',
+    'mean interval between fault starts (default: 10 s, or the time limit if shorter); ' +
+    'election: each fault lasts until a new leader is elected, and the next starts immediately; ' +
+    'write: each starts once all nodes have acknowledged a write; ' +
+    'candidacy, snapshot, catch-up, start, config-change: ' +
+    'each starts when a node takes that step, and targets that node first',
   for: 'duration of each fault (default: half of every=, or 5 s with at=); with every=election, the maximum duration (1 s)',
   times: 'number of faults; if every nemesis has this option, the run ends after the last fault',
   from: 'time before which no fault starts (default: 0)',
@@ -96,7 +100,7 @@ export function parseSchedule(options: NemesisOptions): Schedule {
 }
 
 function parseSingleFault(options: NemesisOptions): Schedule {
-  const atMs = durationMs(options, 'at') ?? 0;
+  const atMs = durationMs(options, 'at')!;
   const forMs = durationMs(options, 'for') ?? defaultForMs;
   const isRepeated = ['every', 'times', 'from', 'until'].some((name) => options.has(name));
   if (isRepeated || atMs < 0 || forMs <= 0) {

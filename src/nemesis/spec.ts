@@ -57,16 +57,22 @@ export function parseNemesis(text: string): NemesisSpec {
   const [name = '', ...pairs] = text.split(':');
   const options = new Map<string, string>();
   for (const pair of pairs) {
-    const [, option = pair, value] = /^([^=]*)=(.*)$/s.exec(pair) ?? [];
-    if (value !== undefined && !options.has(option)) {
-      options.set(option, value);
-    } else {
-      const problem = value === undefined ? `${JSON.stringify(pair)} has no value` : `${option} is given twice`;
-      const remedy = 'Specify each option once, as in kill:target=leader:for=2.';
-      throw new UsageError('bad-nemesis', `nemesis ${text}: ${problem}`, { remedy });
+    const equalsIndex = pair.indexOf('=');
+    if (equalsIndex < 0) {
+      throw syntaxError(text, `${JSON.stringify(pair)} has no value`);
     }
+    const option = pair.slice(0, equalsIndex);
+    if (options.has(option)) {
+      throw syntaxError(text, `${option} is given twice`);
+    }
+    options.set(option, pair.slice(equalsIndex + 1));
   }
   return { name, options: Object.fromEntries(options) };
+}
+
+function syntaxError(text: string, problem: string): UsageError {
+  const remedy = 'Specify each option once, as in kill:target=leader:for=2.';
+  return new UsageError('bad-nemesis', `nemesis ${text}: ${problem}`, { remedy });
 }
 
 export function formatNemesis({ name, options }: NemesisSpec): string {

@@ -30,7 +30,12 @@ export async function waitForStep(
   };
 
   const unsubscribe = cluster.onStep?.((step) => {
-    if (step.kind === kind && remainingSkips-- <= 0) {
+    if (step.kind !== kind) {
+      return;
+    }
+    if (remainingSkips > 0) {
+      remainingSkips--;
+    } else {
       onStep(step.node);
     }
   });

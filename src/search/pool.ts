@@ -95,7 +95,8 @@ export class SimulationPool {
       if (this.#isInProcess) {
         // Let signals and timers through between runs.
         await setImmediate();
-        return await (await import(worker.href)).default(task, definitionsOf(this.code), options.context);
+        const workerModule = await import(worker.href);
+        return await workerModule.default(task, definitionsOf(this.code), options.context);
       }
       return await this.#runInSubprocess(worker, task, options);
     } finally {
@@ -137,7 +138,7 @@ export class SimulationPool {
         reject(error);
         void subprocess.end();
       };
-      const cancel = loadScaledTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run timed out')));
+      const cancelTimeout = loadScaledTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run timed out')));
       const succeed = (result: Result): void => {
         if (subprocess.child.connected) {
           this.#idle.push(subprocess);
@@ -147,7 +148,7 @@ export class SimulationPool {
       void subprocess
         .call<Result, Event>(new URL('./pool-worker.js', import.meta.url), request, context)
         .then(succeed, fail)
-        .finally(cancel);
+        .finally(cancelTimeout);
     });
   }
 }

@@ -234,18 +234,20 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
 
   // A fault that waits for a disk call records where it stopped the node, or null if it missed.
   const crashPoints = history
-    .map(({ process, value }) =>
-      process === 'nemesis' ? recordOf(recordOf(value)['observed'])['stoppedAt'] : undefined,
-    )
+    .filter(({ process }) => process === 'nemesis')
+    .map(({ value }) => recordOf(value)['observed'])
+    .map((observed) => recordOf(observed)['stoppedAt'])
     .filter((stoppedAt) => stoppedAt !== undefined);
   const missedCount = crashPoints.filter((stoppedAt) => stoppedAt === null).length;
 
   if (requested !== null && count < requested) {
-    const reason = `only ${count} of ${plural(requested, 'fault')} were injected, because time ran out or the nodes accepted no writes`;
+    const share = `${count} of ${plural(requested, 'fault')}`;
+    const reason = `only ${share} were injected, because time ran out or the nodes accepted no writes`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (spec.script === null && missedCount > 0) {
-    const reason = `${missedCount} of ${plural(crashPoints.length, 'crash point')} were not reached in time, because the node made too few disk calls`;
+    const share = `${missedCount} of ${plural(crashPoints.length, 'crash point')}`;
+    const reason = `${share} were not reached in time, because the node made too few disk calls`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (count > 0) {

@@ -36,7 +36,7 @@ export async function recordRuleViolations(
   // Pass the merged traces to the monitor, and keep the first violation of each rule.
   beginEvent(record, 'node-traces');
   const firstByRule = new Map<string, RuleViolation>();
-  /** For violation node, how close any of its events is to the start of the run. */
+  /** For each node, how close any of its events is to the start of the run. */
   const distancesNs = new Map<string, number>();
   let lines = 0;
   let timeNs = 0;
@@ -50,11 +50,13 @@ export async function recordRuleViolations(
       monitor.markGap(next.node, next.isGap);
     } else {
       monitor.addEvent(next.event);
-      distancesNs.set(next.node, Math.min(Math.abs(timeNs), distancesNs.get(next.node) ?? Number.POSITIVE_INFINITY));
+      const closestNs = distancesNs.get(next.node) ?? Number.POSITIVE_INFINITY;
+      distancesNs.set(next.node, Math.min(Math.abs(timeNs), closestNs));
     }
   }
 
   // Record how much could be checked, so that the verdict claims no more than that.
+  // `missing` lists the events that each rule lacked. Only monitors of partial traces have it.
   const missing = monitor.missingEvents?.();
   const problems = test.options.nodes.flatMap((node) => {
     const problem = monitor.problems?.get(node) ?? describeUnusable(distancesNs.get(node), node in test.traceOffsetsNs);

@@ -40,7 +40,9 @@ export class Bursts {
       if (current === null || alternatives < 2 || alternatives > maxAlternatives) {
         return source;
       }
-      return current.choiceCount++ === current.shared.position ? seededRandom(current.shared.seed) : source;
+      const isShared = current.choiceCount === current.shared.position;
+      current.choiceCount++;
+      return isShared ? seededRandom(current.shared.seed) : source;
     };
     this.random = {
       ...source,

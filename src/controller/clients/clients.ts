@@ -39,6 +39,11 @@ export interface ClientsDeps {
   readonly onNextOperation?: OperationListener | undefined;
 }
 
+interface WriteLimit {
+  readonly node: string;
+  count: number;
+}
+
 export interface ClientSettings {
   readonly nodes: readonly string[];
   /** Total operations per second across all clients. */
@@ -66,6 +71,7 @@ interface Worker {
   process: number;
   /** The current process's open clients, by node. */
   readonly clients: Map<string, Client>;
+  /** The node that handled the last operation. Empty before the first. */
   lastNode: string;
   isBusy: boolean;
   operationCount: number;
@@ -99,7 +105,7 @@ export class Clients {
   readonly #search: LeaderSearch;
   #timer: Timer | null = null;
   /** While a nemesis restricts the load: the only node to use, and how many more writes it gets. */
-  #limit: { readonly node: string; count: number } | null = null;
+  #limit: WriteLimit | null = null;
   #isRunning = false;
   /** The operations whose time has come, and that wait for an idle worker. */
   #dueCount = 0;
@@ -243,11 +249,18 @@ export class Clients {
       }
       const worker = this.#ports.random.pick(idle);
       this.#dueCount--;
-      if (this.#startNextOperation(worker)) {
-        continue;
+      if (!this.#startNextOperation(worker)) {
+        this.#startOnAnotherWorker(worker);
       }
-      // The workload has no operation for this worker, but may have one for another.
-      this.#workers.some((other) => !other.isBusy && other !== worker && this.#startNextOperation(other));
+    }
+  }
+
+  /** The workload had no operation for `skipped`, but may have one for another idle worker. */
+  #startOnAnotherWorker(skipped: Worker): void {
+    for (const worker of this.#workers) {
+      if (!worker.isBusy && worker !== skipped && this.#startNextOperation(worker)) {
+        return;
+      }
     }
   }
 
@@ -261,10 +274,11 @@ export class Clients {
     return this.#startOperation(worker, node, worker.isReadOnly, this.#shared);
   }
 
-  #startOperation(worker: Worker, idleNode: string, isReadOnly: boolean, shared: SharedChoice | undefined): boolean {
+  /** Asks the workload for an operation, and invokes it. Returns false if there is none. */
+  #startOperation(worker: Worker, pickedNode: string, isReadOnly: boolean, shared: SharedChoice | undefined): boolean {
     const { workload, bursts } = this.#ports;
     // A worker that holds something, such as a lock, stays with the node that granted it.
-    const node = workload.pendingCleanup?.(worker.index) === undefined ? idleNode : worker.lastNode;
+    const node = this.#needsCleanup(worker) ? worker.lastNode : pickedNode;
     const client = this.#idleClient(worker, node);
 
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
@@ -284,22 +298,23 @@ export class Clients {
       limit.count--;
     }
     this.#invoke(worker, node, invocation, ({ type }) => {
-      if (limit !== null && type === 'info' && isWriteOperation(invocation)) {
-        limit.count = Number.NEGATIVE_INFINITY;
+      if (limit !== null) {
+        settleWrite(limit, invocation, type);
       }
-      if (limit !== null && (type === 'fail' || !isWriteOperation(invocation))) {
-        limit.count++;
-      }
-
-      const { queued } = worker;
-      worker.queued = null;
-      if (queued === null) {
-        this.#startDueOperations();
-      } else {
-        queued();
-      }
+      this.#continueLoad(worker);
     });
     return true;
+  }
+
+  /** Starts what was waiting for a worker to finish its operation. */
+  #continueLoad(worker: Worker): void {
+    const { queued } = worker;
+    worker.queued = null;
+    if (queued === null) {
+      this.#startDueOperations();
+    } else {
+      queued();
+    }
   }
 
   #idleClient({ index }: Worker, node: string): IdleClient {
@@ -345,7 +360,7 @@ export class Clients {
     const startNs = this.#ports.clock.nowNs();
     this.#ports.record({ type: 'invoke', process, ...invocation, node });
 
-    const isPinned = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
+    const isPinned = this.#needsCleanup(worker);
     const clientOf = (name: string): Client => this.#clientOf(worker, name);
     this.#search.invoke(node, invocation, isPinned, clientOf, (completion, responder, hasResponded) => {
       worker.lastNode = responder;
@@ -353,13 +368,15 @@ export class Clients {
       this.#backoff.recordOutcome(node, startNs, hasResponded);
       this.#ports.record(toCompletionOperation(process, invocation, completion, responder));
 
-      const needsCleanup = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
+      const needsCleanup = this.#needsCleanup(worker);
       // Switch to a new process number and new clients if the outcome is unknown. Do the same if
       // the operation failed and the worker still has cleanup to do, such as releasing a lock.
       if (completion.type === 'info' || (needsCleanup && completion.type === 'fail')) {
         this.#replaceProcess(worker);
       }
 
+      // A cleanup has priority over the waiting calls of `perform`, and makes the worker busy
+      // again.
       worker.isBusy = false;
       if (!this.#isRunning) {
         this.#invokeCleanup(worker);
@@ -370,6 +387,11 @@ export class Clients {
       onComplete(responder === node ? completion : { ...completion, node: responder });
       this.#notifyIfIdle();
     });
+  }
+
+  /** Whether the worker holds something that it must give back, such as a lock. */
+  #needsCleanup(worker: Worker): boolean {
+    return this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
   }
 
   #invokeCleanup(worker: Worker): void {
@@ -432,6 +454,16 @@ export class Clients {
       this.#onIdle();
       this.#onIdle = null;
     }
+  }
+}
+
+/** Corrects a limit once the outcome of an operation that was charged to it is known. */
+function settleWrite(limit: WriteLimit, invocation: Invocation, outcome: Completion['type']): void {
+  if (outcome === 'fail' || !isWriteOperation(invocation)) {
+    limit.count++;
+  } else if (outcome === 'info') {
+    // An unknown outcome ends the writes for good, whatever is given back later.
+    limit.count = Number.NEGATIVE_INFINITY;
   }
 }
 

@@ -52,6 +52,7 @@ export class LeaderSearch {
     done: OnOutcome,
   ) {
     const startNs = this.#clock.nowNs();
+    // The error message of each node that has been asked in vain.
     const responses = new Map<string, string | undefined>();
 
     const ask = (node: string): void => {
@@ -66,20 +67,21 @@ export class LeaderSearch {
           this.#silences.delete(node);
         }
         if (node !== first) {
-          this.#reorder(node, hasResponded && hint === undefined);
+          const isLeader = hasResponded && hint === undefined;
+          this.#reorder(node, isLeader);
         }
 
         const isUnreachable = node !== first && completion.type === 'fail' && !hasResponded;
         const isRedirected = hint !== undefined || isUnreachable;
         if (!isRedirected || isPinned || isLocal(invocation)) {
-          done(completion, node, hasResponded || node !== first);
+          // An operation gets to another node only if the first one has redirected it.
+          const hasFirstResponded = hasResponded || node !== first;
+          done(completion, node, hasFirstResponded);
           return;
         }
 
         responses.set(node, completion.error?.message);
-        const next = [...this.#nodesNamedBy(hint), ...this.#order].find(
-          (other) => this.#order.includes(other) && !responses.has(other) && !this.#isSilent(other),
-        );
+        const next = this.#nextNode(hint, responses);
         if (next === undefined) {
           done(this.#noLeader(responses), first, true);
         } else {
@@ -91,6 +93,12 @@ export class LeaderSearch {
     };
 
     ask(first);
+  }
+
+  /** The next node to ask, preferably one that the hint names. Undefined if none is left. */
+  #nextNode(hint: string | undefined, asked: ReadonlyMap<string, unknown>): string | undefined {
+    const hinted = this.#nodesNamedBy(hint).filter((node) => this.#order.includes(node));
+    return [...hinted, ...this.#order].find((node) => !asked.has(node) && !this.#isSilent(node));
   }
 
   #reorder(node: string, isLeader: boolean): void {

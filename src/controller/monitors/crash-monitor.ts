@@ -34,7 +34,8 @@ export class CrashMonitor {
    * because a fault may keep a node down.
    */
   track(node: string, deadline: Deadline): () => Promise<CrashState> {
-    let beforeDeadline = this.#lastCrashes.get(node);
+    let lastCrashBeforeDeadline = this.#lastCrashes.get(node);
+    // Only if the cluster restarts nodes itself: the latest start that was noticed, and when.
     let seenStartCount = 0;
     let seenStartMs = 0;
 
@@ -51,9 +52,9 @@ export class CrashMonitor {
 
       // Only a crash after the deadline shows that the node has had its time.
       if (!deadline.isExpired()) {
-        beforeDeadline = last;
+        lastCrashBeforeDeadline = last;
       }
-      if (last !== beforeDeadline && restart > maxConsecutiveRestarts) {
+      if (last !== lastCrashBeforeDeadline && restart > maxConsecutiveRestarts) {
         return 'crash-loop';
       }
 
@@ -68,7 +69,8 @@ export class CrashMonitor {
         seenStartCount = cluster.startCount(node);
       }
 
-      const uptimeMs = cluster.clock.nowNs() / 1e6 - Math.max(seenStartMs, last.timeMs + restartDelayMs(restart));
+      const startMs = Math.max(seenStartMs, last.timeMs + restartDelayMs(restart));
+      const uptimeMs = cluster.clock.nowNs() / 1e6 - startMs;
       return uptimeMs > stableAfterMs ? 'stable' : 'restarting';
     };
   }

@@ -76,6 +76,7 @@ class RoleRecorder {
   observe(status: ReportedStatus | null): void {
     const node = this.#node;
     const role = roleOf(status);
+    // A term of 0 means that the node reports none.
     const term = status?.term || null;
     const commitIndex = status?.commitIndex ?? null;
     this.#repeats = commitIndex === this.#lastCommitIndex ? this.#repeats + 1 : 0;
@@ -116,20 +117,25 @@ export function watchSnapshots(record: RecordOperation): (node: string, status: 
   };
 
   return (node, status) => {
-    const { snapshotIndex, commitIndex, lastIndex = commitIndex } = status ?? {};
+    const snapshotIndex = status?.snapshotIndex;
+    // Without `lastIndex`, the commit index is the best estimate of where the log ends.
+    const lastIndex = status?.lastIndex === undefined ? status?.commitIndex : status.lastIndex;
     if (snapshotIndex !== undefined && lastIndex !== undefined) {
       reach('snapshotIndex');
       if (snapshotIndex > 0) {
         reach('snapshot');
       }
-      if (behind.delete(node) && snapshotIndex > (logEnds.get(node) ?? 0)) {
+      const wasBehind = behind.delete(node);
+      if (wasBehind && snapshotIndex > logEnds.get(node)!) {
         reach('catch-up');
       }
       maxSnapshotIndex = Math.max(maxSnapshotIndex, snapshotIndex);
       logEnds.set(node, Math.max(lastIndex, snapshotIndex));
     }
 
-    if ((logEnds.get(node) ?? maxSnapshotIndex) < maxSnapshotIndex) {
+    // A silent node falls behind too, as the others take snapshots.
+    const logEnd = logEnds.get(node);
+    if (logEnd !== undefined && logEnd < maxSnapshotIndex) {
       behind.add(node);
     }
   };

@@ -2,13 +2,16 @@ import { checkDurableVote, checkElectionSafety, type RuleViolation } from '../..
 import type { ReportedStatus } from '../../cluster/status.ts';
 
 /**
- * The number of consecutive responses that prove a claim to lead, or a fall. One proves nothing,
- * because a node may read its role and its term at different moments. A claim that begins long
- * after its term needs more, and so does a low term after a restart: some systems, such as etcd,
- * report the term of the last entry that they have applied.
+ * How many consecutive responses prove that a node leads, or that its term or commit index fell.
+ * One proves nothing, because a node may read its role and its term at different moments.
  */
 const timelyPolls = 3;
+/**
+ * Some systems, such as etcd, report the term of the last entry that they have applied, which lags.
+ * So more responses are needed for a low term after a restart, and for a late claim to lead.
+ */
 const latePolls = 10;
+/** A claim to lead is late if it begins this long after any node first reported its term. */
 const lateAfterNs = 1.5e9;
 
 /** The responses of one process, without a gap in which it may have restarted. */
@@ -89,7 +92,7 @@ export class StatusRules {
     if (isLeader || commitIndex > (previous.commitIndex ?? 0)) {
       this.#storedTerms.set(node, Math.max(stored, term));
     }
-    const isLate = series.sinceNs - (this.#termSeenNs.get(term) ?? 0) > lateAfterNs;
+    const isLate = series.sinceNs - this.#termSeenNs.get(term)! > lateAfterNs;
     if (isLeader && (!isLate || series.repeats >= latePolls)) {
       this.#checkLeader(status);
     }
@@ -121,11 +124,13 @@ export class StatusRules {
   }
 
   #checkFall(field: 'term' | 'commitIndex', status: ReportedStatus, { highest, lows }: Series): void {
-    const { node, term, [field]: value = 0 } = status;
+    const { node, term } = status;
+    const value = status[field] ?? 0;
     if (value > highest[field]) {
       highest[field] = value;
     }
-    lows[field] = value > 0 && value < highest[field] ? lows[field] + 1 : 0;
+    const hasFallen = value > 0 && value < highest[field];
+    lows[field] = hasFallen ? lows[field] + 1 : 0;
     if (lows[field] < timelyPolls) {
       return;
     }
@@ -137,9 +142,13 @@ export class StatusRules {
 
   #checkLeader(status: ReportedStatus): void {
     const { node, term, commitIndex } = status;
-    const other = this.#leaders.get(term) ?? status;
-    this.#leaders.set(term, other.node === node ? status : other);
-    const violation = other.node === node ? null : checkElectionSafety(node, term, other.node);
+    const other = this.#leaders.get(term);
+    if (other === undefined || other.node === node) {
+      this.#leaders.set(term, status);
+      return;
+    }
+
+    const violation = checkElectionSafety(node, term, other.node);
     const commits = commitIndex === undefined ? '' : `, with commit indexes ${commitIndex} and ${other.commitIndex}`;
     this.#report(violation && { ...violation, sentence: `${violation.sentence}${commits}` });
   }

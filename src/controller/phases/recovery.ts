@@ -17,6 +17,7 @@ import { clientBugCode } from '../../workload/client-bugs.ts';
 import type { Perform, WorkloadRun } from '../../workload/workload.ts';
 import type { CrashMonitor, CrashState } from '../monitors/crash-monitor.ts';
 
+const statusTimeoutMs = 2000;
 const probeIntervalMs = 100;
 
 export interface RecoveryOptions {
@@ -151,7 +152,10 @@ class RecoveryProbes {
     }
   }
 
-  /** Makes every node a voter again. Resolves to the value of `membersAfterMs`. */
+  /**
+   * Makes every node a voter again. Resolves to the milliseconds that this took, to null if it
+   * failed, or to undefined if the system has no membership changes.
+   */
   async awaitMembership(): Promise<number | null | undefined> {
     const { restoresMembership, timeoutMs, deadline } = this.#options;
     if (!restoresMembership) {
@@ -185,19 +189,25 @@ function requireCatchUp(cluster: Cluster, perform: Perform, unchecked: string[])
       return completion;
     }
 
+    // A status is null if the node did not respond, and empty if the system reports none.
     const statusOf = (name: string) => (cluster.system.status ? nodeStatus(cluster, name, statusTimeoutMs) : {});
     const [leader, follower]: (Partial<NodeStatus> | null)[] = await Promise.all([completion.node, node].map(statusOf));
     goal ??= leader?.commitIndex;
+    const reached = follower?.commitIndex;
 
-    const isUnchecked = leader && follower && (goal === undefined || follower.commitIndex === undefined);
-    if (isUnchecked) {
+    if (leader && follower && (goal === undefined || reached === undefined)) {
       unchecked.push(node);
+      return completion;
     }
-    if (isUnchecked || (follower?.commitIndex ?? -1) >= (goal ?? Number.POSITIVE_INFINITY)) {
+    // A follower that did not respond counts as having committed nothing.
+    const nothingCommitted = -1;
+    if (goal != null && (reached ?? nothingCommitted) >= goal) {
       return completion;
     }
 
-    const message = `${node} redirects to ${completion.node}, but its commit index is ${follower?.commitIndex ?? 'unknown'} instead of ${goal ?? "the leader's"}`;
+    const actual = reached ?? 'unknown';
+    const expected = goal ?? "the leader's";
+    const message = `${node} redirects to ${completion.node}, but its commit index is ${actual} instead of ${expected}`;
     return { type: 'fail', error: { code: 'not-caught-up', message } };
   };
 }
@@ -216,8 +226,6 @@ async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryVa
   );
   return Object.fromEntries(states);
 }
-
-const statusTimeoutMs = 2000;
 
 /**
  * Probes the links between machines, and returns those that are down, such as `n1→n2` or

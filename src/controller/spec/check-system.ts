@@ -24,6 +24,7 @@ interface RunContext {
  * rejects the same definitions.
  */
 export function checkSystem(system: SystemDefinition, run: RunContext): void {
+  // Runs a check, and adds the field and the module to its error.
   const checkField = (name: string, check: () => void): void => {
     try {
       check();
@@ -47,27 +48,30 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
   }
 
   checkField('clients', () => {
-    const names = known.map(({ name, client = name }) => client);
+    const names = known.map(({ name, client }) => client ?? name);
     for (const name of Object.keys(system.clients)) {
       rejectTypo(name, names);
     }
   });
   checkField('guarantees', () => checkGuarantees(system.guarantees?.(run.options) ?? {}, known, system.clients));
 
-  checkField('nodes', () => {
-    if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) {
-      return;
-    }
-    const count = run.nodes.length - dependenciesOf(system).size;
-    if (system.nodes !== count) {
-      throw badSystem(`it is ${system.nodes}, but ${count} services have clients`, 'Remove it.');
-    }
-  });
+  checkField('nodes', () => checkNodeCount(system, run));
+}
+
+/** If the nodes are existing services or pods, `nodes` must agree with their number. */
+function checkNodeCount(system: SystemDefinition, run: RunContext): void {
+  if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) {
+    return;
+  }
+  const count = run.nodes.length - dependenciesOf(system).size;
+  if (system.nodes !== count) {
+    throw badSystem(`it is ${system.nodes}, but ${count} services have clients`, 'Remove it.');
+  }
 }
 
 function checkSurvives(spec: NemesisSpec, system: SystemDefinition, nodes: readonly string[]): void {
   if (fitsClusterSize(spec, nodes.length)) {
-    // Creating the nemesis validates its options.
+    // Creating the nemesis validates its options. A second, empty host lets `shape=hosts` pass.
     createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
   }
 

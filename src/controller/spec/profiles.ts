@@ -156,13 +156,18 @@ export function profileOptions(
 ): ProfileOptions {
   const { name, settings, transactions, nemeses, consensusPhase } =
     profiles[(run.seed + profileCount - 1) % profileCount] ?? standardProfile;
+
+  // The first phase has those of the profile's own faults that the system claims to survive.
   const specs = nemeses?.((run.timeLimitMs ?? settings.timeLimitMs) / 1000);
   const own = specs?.filter((spec) => isAllowedInProfile(config, spec));
+
+  // A replicated system may get a second phase. It takes the whole run if the first has no faults.
   const isReplicated = config.nodeCount > 2 && dependenciesOf(config.system).size === 0;
   const phase = isReplicated && isAllowedInProfile(config, nemesisSpec('partition')) ? consensusPhase?.(config) : null;
   const ownMs = own?.length === 0 && phase ? 0 : settings.timeLimitMs;
   const fullMs = ownMs + (phase?.durationMs ?? 0);
   const { timeLimitMs = fullMs } = run;
+
   // A longer run stretches both phases. A shorter one has no time for the second.
   const switchS = Math.floor((timeLimitMs * ownMs) / fullMs / 1000);
   const allowed =
@@ -172,9 +177,12 @@ export function profileOptions(
           ...phase.nemeses.map((spec) => withNemesisOptions(spec, { from: switchS })),
         ]
       : own;
+
+  // Fall back if the profile names no nemeses, or lost all of them. One that wants none is kept.
   if (allowed === undefined || (allowed.length === 0 && specs?.length !== 0)) {
     return { ...standardProfile.settings, profile: standardProfile.name };
   }
+
   const hasTransactions = transactions !== undefined && [append.name, rwRegister.name].includes(run.workload);
   return {
     ...settings,

@@ -48,6 +48,7 @@ const defaultOpTimeoutMs = 2000;
  * With fewer clients, operations would rarely conflict, so transaction isolation would go untested.
  */
 const minDefaultClients = 10;
+const minDefaultRecoveryMs = 30_000;
 const defaultNodeCount = 5;
 
 /** Returns a random seed among those that select the first profile (preset of faults and load). */
@@ -141,7 +142,10 @@ export function usesProfile(request: RunRequest): boolean {
  * explicitly or by that bug's preset.
  */
 export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
-  const { system, systemOptions = {}, bug: name = systemOptions['bug'] } = request;
+  const { system, systemOptions = {} } = request;
+  // A bug can be named with `--bug`, or with `--option bug=NAME`.
+  const nameInOptions = systemOptions['bug'];
+  const name = request.bug ?? nameInOptions;
   const bugs = system.definition.tuning?.bugs ?? [];
   const bug = bugs.find((candidate) => candidate.name === name);
 
@@ -152,8 +156,8 @@ export function systemOverrides(request: RunRequest): { bug: BugPreset | undefin
     const known = bugs.map((candidate) => candidate.name);
     throw unknownNameError('bad-option', '--bug', request.bug, known);
   }
-  if ((systemOptions['bug'] ?? name) !== name) {
-    throw givenTwice('--bug', name, systemOptions['bug']);
+  if (nameInOptions !== undefined && nameInOptions !== name) {
+    throw givenTwice('--bug', name, nameInOptions);
   }
   return { bug, overrides: { ...bug?.options, ...systemOptions, ...(bug && { bug: bug.name }) } };
 }
@@ -207,7 +211,8 @@ export function requireBackend(
 
   for (const [key, value] of Object.entries(values)) {
     const option = table[key];
-    if (option?.backend === other && value !== false && value !== 'auto') {
+    const isRequested = value !== false && value !== 'auto';
+    if (isRequested && option?.backend === other) {
       throw usageError(`${flagOf(option.name)} requires --backend ${other}`, 'Omit it.');
     }
   }
@@ -220,7 +225,8 @@ export function requireBackend(
 function describeMissing(system: SystemDefinition, ...fields: readonly ('image' | 'program' | 'simulate')[]): string {
   const hasNone = (program: Dependency): boolean => fields.every((field) => program[field] === undefined);
   const dependency = [...dependenciesOf(system)].find(([, candidate]) => hasNone(candidate))?.[0];
-  return `${hasNone(system) ? 'its module' : `its dependency ${dependency}`} has no \`${fields[0]}\``;
+  const subject = hasNone(system) ? 'its module' : `its dependency ${dependency}`;
+  return `${subject} has no \`${fields[0]}\``;
 }
 
 /**
@@ -228,31 +234,38 @@ function describeMissing(system: SystemDefinition, ...fields: readonly ('image' 
  * nodes start instantly.
  */
 function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
-  return Math.max(30_000, backend === 'sim' ? 0 : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs));
+  const restartMs = backend === 'sim' ? 0 : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
+  return Math.max(minDefaultRecoveryMs, restartMs);
 }
 
 function systemSpec(
   { module, definition }: LoadedSystem,
   options: SystemOptions,
-  { name, guarantees: models = [], optionalGuarantees: optional = [], client = name }: Workload,
+  workload: Workload,
 ): Omit<SystemSpec, 'overridden'> {
-  const guarantees = definition.guarantees?.(options) ?? {};
-  const claimed = (workload: string, known: readonly string[]) =>
-    known.filter((guarantee) => [guarantees[workload]].flat().includes(guarantee));
-  const optionalGuarantees = claimed(name, optional);
+  // A system claims one guarantee, or a list of them, for each workload that it names.
+  const claims = definition.guarantees?.(options) ?? {};
+  const claimedFor = (name: string, known: readonly string[]) =>
+    known.filter((guarantee) => [claims[name]].flat().includes(guarantee));
+  const optionalGuarantees = claimedFor(workload.name, workload.optionalGuarantees ?? []);
+
+  // Without a claim of its own, a workload uses that of the workload whose client it shares.
+  const models = workload.guarantees ?? [];
+  const [ownModel] = claimedFor(workload.name, models);
+  const [sharedModel] = claimedFor(workload.client ?? workload.name, models);
+
   const timing = definition.tuning?.timing?.(options) ?? null;
 
   // Many Node.js services rely on a single instance or database, and cannot serve clients while
   // that is down.
-  const { program, failoverMs = program === undefined && timing === null ? defaultFailoverMs : null } = definition;
+  const assumedFailoverMs = definition.program === undefined && timing === null ? defaultFailoverMs : null;
+  const { failoverMs = assumedFailoverMs } = definition;
 
   return {
     name: definition.name,
     module,
     options,
-    // Without a consistency model of its own, a workload uses the one declared for the workload
-    // whose client it shares, if it supports that model.
-    guarantee: claimed(name, models)[0] ?? claimed(client, models)[0] ?? models[0] ?? null,
+    guarantee: ownModel ?? sharedModel ?? models[0] ?? null,
     ...(optionalGuarantees.length > 0 && { optionalGuarantees }),
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),

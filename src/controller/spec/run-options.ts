@@ -87,6 +87,7 @@ function parseNemesisObject(item: Exclude<NemesisInput, string>, label: string):
   if (!isRecord(fault['nemesis'])) {
     return parseFault(fault, label);
   }
+  // `loadCode` validates the definition later.
   const definition = fault['nemesis'] as unknown as NemesisDefinition;
   return { ...parseFault({ ...fault, nemesis: String(definition.name) }, label), definition };
 }
@@ -120,8 +121,10 @@ export const systemOptionsType: OptionType<SystemOptionsInput, SystemOptions> = 
   ]),
   value: v.record(v.string(), v.string()),
   isRepeatable: true,
-  parse: (input, flag) =>
-    parsePairs(flag, isRecord(input) ? formatPairs(input as SystemOptions) : [input as string].flat()),
+  parse: (input, flag) => {
+    const pairs = isRecord(input) ? formatPairs(input as SystemOptions) : [input as string].flat();
+    return parsePairs(flag, pairs);
+  },
   format: (options) => formatPairs(options).join(' '),
 };
 
@@ -136,7 +139,7 @@ function clientCountType(min: number): OptionType<number | string, ClientCount> 
     input: numberOrString,
     value: v.union([v.object({ count: integer.value }), v.object({ perNode: integer.value })]),
     parse: (input, flag) => {
-      const [, perNode] = /^(\d+)n$/.exec(String(input)) ?? [];
+      const perNode = /^(\d+)n$/.exec(String(input))?.[1];
       return perNode === undefined ? { count: integer.parse(input, flag) } : { perNode: Number(perNode) };
     },
     format: (clients) => ('count' in clients ? `${clients.count}` : `${clients.perNode}n`),
@@ -149,10 +152,9 @@ export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
 /** Typical latencies of a LAN and an SSD. */
 export const defaultLatencyUs: Latencies = { link: [50, 500], sync: [200, 2000], read: [5, 50] };
 
-const latencyType: OptionType<
-  string | Readonly<Partial<Record<keyof Latencies, string | undefined>>>,
-  Partial<Latencies>
-> = {
+type LatenciesInput = string | Readonly<Partial<Record<keyof Latencies, string | undefined>>>;
+
+const latencyType: OptionType<LatenciesInput, Partial<Latencies>> = {
   placeholder: 'list',
   expected: 'ranges of durations longer than 0, such as link=1ms..5ms,sync=2ms',
   input: v.union([v.string(), v.record(v.string(), v.optional(v.string()))]),
@@ -169,7 +171,7 @@ const latencyType: OptionType<
   },
   format: (latencies) =>
     Object.entries(latencies)
-      .map(([name, rangeUs]) => `${name}=${rangeUs.join('us..')}us`)
+      .map(([name, [minUs, maxUs]]) => `${name}=${minUs}us..${maxUs}us`)
       .join(','),
 };
 

@@ -163,20 +163,26 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
     }
 
     const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
-    // One nemesis may be listed several times, with different options.
+    // One nemesis may be listed several times, with different options. Its earlier entry is
+    // dropped, so that it does not clash with itself. Two inline definitions of one name must still
+    // clash.
     if (definition === undefined || seenInline.has(definition)) {
       userNemeses.delete(spec.name);
     } else {
       seenInline.add(definition);
     }
-    if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
-      const remedy = 'Rename the nemesis.';
-      throw new UsageError('bad-nemesis', `${spec.name}: a nemesis named ${kind.name} already exists`, { remedy });
-    }
+    requireUnusedName(kind, spec.name, userNemeses);
     userNemeses.set(spec.name, kind);
     nemeses.push(spec);
   }
   return { nemeses, userNemeses };
+}
+
+function requireUnusedName(kind: NemesisKind, module: string, userNemeses: UserNemeses): void {
+  if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
+    const remedy = 'Rename the nemesis.';
+    throw new UsageError('bad-nemesis', `${module}: a nemesis named ${kind.name} already exists`, { remedy });
+  }
 }
 
 /**
@@ -185,19 +191,20 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
  */
 export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefinition): Promise<LoadedWorkload> {
   const { workload: given, options } = choice;
+  // A system may translate a name into another workload.
   const isName = typeof given === 'string' && !isModule(given);
   const workload = isName ? (system?.tuning?.resolveWorkload?.(given) ?? given) : given;
-  const isPath = typeof workload === 'string';
-  if (isPath && !isModule(workload)) {
+  const isString = typeof workload === 'string';
+  if (isString && !isModule(workload)) {
     return { module: null, definition: getWorkload(workload), options };
   }
 
-  const definition = defineWorkload(isPath ? ((await loadModule('--workload', workload)) as Workload) : workload);
+  const definition = defineWorkload(isString ? ((await loadModule('--workload', workload)) as Workload) : workload);
   if (workloads.some(({ name }) => name === definition.name)) {
     const remedy = 'Rename your workload.';
     throw new UsageError('bad-workload', `a workload named ${definition.name} already exists`, { remedy });
   }
-  return { module: isPath ? workload : inlineModule(definition), definition, options };
+  return { module: isString ? workload : inlineModule(definition), definition, options };
 }
 
 /** Makes the local paths of an image absolute, also in what an `image` function returns. */
@@ -207,9 +214,10 @@ function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder
     // The function may compile or download the server, and every node asks for its image.
     const images = new Map<string, ReturnType<typeof image>>();
     return (options) =>
-      getOrCreate(images, JSON.stringify(options), () =>
-        resolveImagePaths(requireImage(withoutWatchdog(() => image(options))), folder),
-      );
+      getOrCreate(images, JSON.stringify(options), () => {
+        const returned = withoutWatchdog(() => image(options));
+        return resolveImagePaths(requireImage(returned), folder);
+      });
   }
   if (typeof image === 'string') {
     return image;

@@ -47,6 +47,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   const label = systemFlag(spec);
   const nodes = machinesOf(spec);
   // The machines of pods are known only after the start, which checks the nemeses again.
+  // Until then, a second, empty host lets `shape=hosts` pass.
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
 
@@ -119,12 +120,11 @@ function requireStubs(system: SystemDefinition, label: string, nodes: string | u
   if (stubs.length > 0 && other === undefined) {
     return;
   }
-  throw new UsageError(
-    'bad-nemesis',
-    `${label} has no stub${other === undefined ? '' : ` ${other}`}, which --nemesis ${httpErrors.name} needs`,
-    {
-      remedy:
-        'A stub is a dependency that is named after its host, such as api.stripe.com. Compose projects and pods have none. See docs/guides/backends.md.',
-    },
-  );
+  const missing = other === undefined ? 'stub' : `stub ${other}`;
+  const remedy =
+    'A stub is a dependency that is named after its host, such as api.stripe.com. ' +
+    'Compose projects and pods have none. See docs/guides/backends.md.';
+  throw new UsageError('bad-nemesis', `${label} has no ${missing}, which --nemesis ${httpErrors.name} needs`, {
+    remedy,
+  });
 }

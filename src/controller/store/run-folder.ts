@@ -103,7 +103,8 @@ export function createRunFolder(runsDirectory: string, testName: string, started
     } catch (error) {
       // Retry with a different name. EEXIST means that another run started in the same millisecond.
       // ENOENT means that another run has just removed the parent folder because it was empty.
-      if (['EEXIST', 'ENOENT'].includes(errorCode(error) ?? '') && attempt < maxFolderAttempts) {
+      const code = errorCode(error);
+      if ((code === 'EEXIST' || code === 'ENOENT') && attempt < maxFolderAttempts) {
         continue;
       }
       throw writeError(error, folder);
@@ -224,23 +225,23 @@ export function withSafeCommand(test: TestRecord, path: string): TestRecord {
 
 /** The user's modules that a run needs, by the name of their option. */
 export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Record<string, string | null>> {
+  const nemesisModules = nemeses.map(({ name }) => name).filter(isModule);
   return {
     system: system.module,
     workload: workload.module,
-    nemesis: nemeses.flatMap(({ name }) => (isModule(name) ? name : [])).join(',') || null,
+    nemesis: nemesisModules.length === 0 ? null : nemesisModules.join(','),
   };
 }
 
 /** The command that replays a run, or the API call if some of its code was defined inline. */
 export function replayCommandOf(folder: string, spec: RunSpec): string {
-  const modules = modulesOf(spec);
-  if (Object.values(modules).some(isInline)) {
-    const names = Object.entries(modules).flatMap(([name, path]) => (path === null ? [] : name));
-    return `replay(${JSON.stringify(folder)}, { ${names.join(', ')} })`;
+  const modules = Object.entries(modulesOf(spec)).flatMap(([option, path]) => (path === null ? [] : { option, path }));
+  if (modules.some(({ path }) => isInline(path))) {
+    const options = modules.map(({ option }) => option).join(', ');
+    return `replay(${JSON.stringify(folder)}, { ${options} })`;
   }
-  const flags = Object.entries(modules).flatMap(([name, path]) =>
-    path === null ? [] : `--${name} ${shellQuote(path)}`,
-  );
+
+  const flags = modules.map(({ option, path }) => `--${option} ${shellQuote(path)}`);
   if (spec.kubernetes !== undefined) {
     flags.push(`--kubernetes ${shellQuote(spec.kubernetes)}`);
   }
@@ -273,6 +274,7 @@ function readRunJson(folder: string, name: string, schema: GenericSchema, remedy
   const path = join(folder, name);
   let json: string;
   try {
+    // A missing file is read all the same, to get the operating system's error message.
     json = readFileSync(resolveFile(folder, name, maxJsonBytes) ?? path, 'utf8');
   } catch (error) {
     if (error instanceof UsageError) {

@@ -111,6 +111,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   const runId = randomUUID();
   const folder = createRunFolder(request.runsDirectory, testName(request), new Date());
   const system = systemOf(options, request);
+  // Drivers report errors only once the run has begun, and by then `recorder` exists.
   const instrumented =
     options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
   const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
@@ -121,7 +122,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   const unsubscribe = interrupt.onRequest(() => {
     recordEvent((operation) => recorder.record(operation), 'stopped', undefined);
   });
-  const failure = await recordRun(request, cluster, recorder);
+  const runFailure = await recordRun(request, cluster, recorder);
 
   // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
   // the first error, because later ones are often consequences of it.
@@ -132,7 +133,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   unsubscribe();
   recorder.close();
 
-  const firstFailure = recorder.failure ?? failure ?? collectFailure ?? stopFailure;
+  const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? stopFailure;
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
   const { operations } = recorder;
@@ -149,7 +150,10 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
     failure: harnessFailure,
   });
 
-  const { detached, failure: lateFailure } = canKeep ? await keepClusterUnlessValid(cluster, results) : cleanTeardown;
+  const { detached, failure: teardownFailure } = canKeep
+    ? await keepClusterUnlessValid(cluster, results)
+    : cleanTeardown;
+
   const historySha256 = recorder.historySha256();
   const test: TestRecord = {
     ...recorder.test,
@@ -164,7 +168,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   } catch (error) {
     return addLateFailure(run, asChaosError(error, 'the results'));
   }
-  return lateFailure === null ? run : addLateFailure(run, asChaosError(lateFailure, 'removing the cluster'));
+  return teardownFailure === null ? run : addLateFailure(run, asChaosError(teardownFailure, 'removing the cluster'));
 }
 
 /** Executes the run itself. Resolves to the error that ended it, or to null if it completed. */
@@ -239,6 +243,7 @@ async function keepClusterUnlessValid(cluster: Cluster, { valid }: Results): Pro
   }
 }
 
+/** Resolves to the error with which `work` rejects, or to null if it succeeds. */
 async function catchError(work: Promise<unknown>): Promise<unknown> {
   return work.then(
     () => null,
@@ -300,6 +305,7 @@ function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environm
   return backend === 'sim' && system.module !== null ? { environment: recordedEnvironment() } : {};
 }
 
+/** Turns an absolute path into a URL relative to `folder`. An unknown path stays null. */
 function linkFrom(folder: string, path: string | null): string | null {
   return path && relative(realpathSync(folder), path).replaceAll(sep, '/');
 }
@@ -420,9 +426,10 @@ class Recorder {
    * a driver may emit them indefinitely.
    */
   recordDriverError(value: DriverErrorValue): void {
-    if (this.#isClosed || ++this.#driverErrorCount > maxDriverErrors) {
+    if (this.#isClosed || this.#driverErrorCount >= maxDriverErrors) {
       return;
     }
+    this.#driverErrorCount++;
     recordEvent((operation) => this.record(operation), 'driver-error', value, { node: value.node });
   }
 

@@ -23,6 +23,7 @@ export class CsvParser {
   end(): ParsedHistory {
     try {
       parse<Record<string, string>>(Buffer.concat(this.#chunks), {
+        // The first separator in the file is the header's.
         delimiter: /[,;\t]/.exec(String(this.#chunks[0]))?.[0] ?? ',',
         record_delimiter: ['\r\n', '\n'],
         columns: (header: string[]) => header.map((name) => name.trim()),
@@ -45,6 +46,10 @@ export class CsvParser {
   }
 }
 
+const nullCell = /^(?:|null|nil|none|\\N)$/i;
+const canonicalNumber = /^-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?$/;
+const jsonCollectionStart = /^[[{]/;
+
 /**
  * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed.
  * Numbers are parsed only in their canonical form: `7` and `1.5` become numbers, but `007` and
@@ -52,13 +57,13 @@ export class CsvParser {
  */
 function parseCell(cell: string): unknown {
   const text = cell.trim();
-  if (/^(?:|null|nil|none|\\N)$/i.test(text)) {
+  if (nullCell.test(text)) {
     return null;
   }
   if (/^(?:true|false)$/i.test(text)) {
     return text.toLowerCase() === 'true';
   }
-  if (!/^(?:-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?|[[{].*)$/s.test(text)) {
+  if (!canonicalNumber.test(text) && !jsonCollectionStart.test(text)) {
     return cell;
   }
   try {

@@ -68,6 +68,7 @@ const literals: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
 export function parseToken(token: string, location: EdnLocation): EdnValue {
   const code = token.charCodeAt(0);
   const isDigit = code >= zero && code <= nine;
+  // The common case: an integer of up to 15 digits is always exact as a number.
   if (isDigit && /^\d{1,15}$/.test(token)) {
     return Number(token);
   }
@@ -75,12 +76,20 @@ export function parseToken(token: string, location: EdnLocation): EdnValue {
     return parseNumber(token, location);
   }
 
-  const name = code === colon ? token.slice(token.startsWith('::') ? 2 : 1) : token;
+  if (code === colon) {
+    return parseKeyword(token, location);
+  }
+  const literal = literals.get(token);
+  return literal === undefined ? intern(token) : literal;
+}
+
+/** The name in `:name` or `::name`. */
+function parseKeyword(token: string, location: EdnLocation): string {
+  const name = token.slice(token.startsWith('::') ? 2 : 1);
   if (name === '') {
     throw new EdnError(`expected a name after ${token}`, location);
   }
-  const literal = code === colon ? undefined : literals.get(token);
-  return literal === undefined ? intern(name) : literal;
+  return intern(name);
 }
 
 /** The value of a bare JSON token, which must be a number, `true`, `false` or `null`. */
@@ -134,6 +143,7 @@ export function taggedValue(tag: string, form: EdnValue): EdnValue {
   if (Array.isArray(form)) {
     return form;
   }
+  // The fields of such a record have several spellings.
   const { key, k, value, val, v } = form as { readonly [key: string]: EdnValue };
   const name = key ?? k;
   const entryValue = value ?? val ?? v;
@@ -148,6 +158,7 @@ function parseNumber(token: string, location: EdnLocation): EdnValue {
     if (isShort) {
       return Number(digits);
     }
+    // `BigInt` accepts no sign before a hexadecimal number.
     const exact = digits.startsWith('-') ? -BigInt(digits.slice(1)) : BigInt(digits.replace('+', ''));
     return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
   }
@@ -183,15 +194,16 @@ export function buildMap(items: readonly EdnValue[], location: EdnLocation): Edn
   }
   const map: Record<string, EdnValue> = {};
   for (let index = 0; index < items.length; index += 2) {
-    const key = formatMapKey(items[index] ?? null);
+    const key = formatMapKey(items[index]!);
+    const value = items[index + 1]!;
     if (map[key] !== undefined && Object.hasOwn(map, key)) {
       throw new EdnError(`duplicate map key ${key.slice(0, 40)}`, location);
     }
     // Plain assignment to `__proto__` would change the map's prototype.
     if (key === '__proto__') {
-      Object.defineProperty(map, key, { ...ownProperty, value: items[index + 1] ?? null });
+      Object.defineProperty(map, key, { ...ownProperty, value });
     } else {
-      map[key] = items[index + 1] ?? null;
+      map[key] = value;
     }
   }
   return map;

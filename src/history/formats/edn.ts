@@ -166,7 +166,7 @@ export class EdnReader {
         return true;
       case '^':
         this.#offset++;
-        this.#push({ kind: 'skip', location, items: [] });
+        this.#pushFrame({ kind: 'skip', location, items: [] });
         return true;
       case '\\':
         return this.#readCharacter(location);
@@ -187,7 +187,8 @@ export class EdnReader {
     const isClosing = character === ']' || character === '}';
     const frame = this.#stack.at(-1);
     if (frame !== undefined && this.#previous === 'value') {
-      const separator = frame.kind === 'map' && frame.items.length % 2 === 1 ? ':' : ',';
+      const isAfterKey = frame.kind === 'map' && frame.items.length % 2 === 1;
+      const separator = isAfterKey ? ':' : ',';
       if (character !== separator && !isClosing) {
         throw new EdnError(`expected "${separator}", found ${character}`, location);
       }
@@ -207,6 +208,7 @@ export class EdnReader {
     return { line: this.#line, column: this.#offset - this.#lineStart + 1 };
   }
 
+  /** Skips spaces, control characters and byte order marks. In EDN, commas are whitespace too. */
   #skipWhitespace(): void {
     for (; this.#offset < this.#text.length; this.#offset++) {
       const code = this.#text.charCodeAt(this.#offset);
@@ -242,12 +244,12 @@ export class EdnReader {
     if (end === this.#text.length) {
       return false;
     }
-    for (
-      let offset = this.#text.indexOf('\n', start);
-      offset >= 0 && offset < end;
-      offset = this.#text.indexOf('\n', offset + 1)
-    ) {
-      this.#advanceLine(offset);
+
+    // A string may span lines.
+    let lineBreak = this.#text.indexOf('\n', start);
+    while (lineBreak >= 0 && lineBreak < end) {
+      this.#advanceLine(lineBreak);
+      lineBreak = this.#text.indexOf('\n', lineBreak + 1);
     }
 
     const raw = this.#text.slice(start, end);
@@ -260,7 +262,7 @@ export class EdnReader {
     // The character after the backslash is part of the token even if it is normally a delimiter, as
     // in `\(`.
     const end = this.#tokenEnd(this.#offset + 2);
-    if (end >= this.#text.length && !this.#isLastChunk) {
+    if (this.#mayContinueInNextChunk(end)) {
       return false;
     }
     const name = this.#text.slice(this.#offset + 1, end);
@@ -285,7 +287,7 @@ export class EdnReader {
         return true;
       case '_':
         this.#offset += 2;
-        this.#push({ kind: 'skip', location, items: [] });
+        this.#pushFrame({ kind: 'skip', location, items: [] });
         return true;
       case '"':
         return this.#readString(location, '#"');
@@ -296,7 +298,7 @@ export class EdnReader {
 
   #readTag(location: EdnLocation): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (end >= this.#text.length && !this.#isLastChunk) {
+    if (this.#mayContinueInNextChunk(end)) {
       return false;
     }
     const tag = this.#text.slice(this.#offset + 1, end);
@@ -306,7 +308,7 @@ export class EdnReader {
     this.#offset = end;
     const symbolicNumber = symbolicNumbers[tag];
     if (symbolicNumber === undefined) {
-      this.#push({ kind: 'tag', location, items: [], tag });
+      this.#pushFrame({ kind: 'tag', location, items: [], tag });
     } else {
       this.#deliver(symbolicNumber, location);
     }
@@ -315,13 +317,17 @@ export class EdnReader {
 
   #readToken(location: EdnLocation): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (end >= this.#text.length && !this.#isLastChunk) {
+    if (this.#mayContinueInNextChunk(end)) {
       return false;
     }
     const token = this.#text.slice(this.#offset, end);
     this.#offset = end;
     this.#deliver(this.#isJson ? parseJsonToken(token, location) : parseToken(token, location), location);
     return true;
+  }
+
+  #mayContinueInNextChunk(tokenEnd: number): boolean {
+    return tokenEnd >= this.#text.length && !this.#isLastChunk;
   }
 
   #tokenEnd(from: number): number {
@@ -338,8 +344,9 @@ export class EdnReader {
   #open(kind: 'list' | 'vector' | 'map' | 'set', location: EdnLocation): void {
     this.#previous = 'opening';
     const isOutermost = this.#stack.every((frame) => frame.kind === 'tag');
-    if (!(this.#emitsElements && isOutermost && (kind === 'list' || kind === 'vector'))) {
-      this.#push({ kind, location, items: [] });
+    const isSpread = this.#emitsElements && isOutermost && (kind === 'list' || kind === 'vector');
+    if (!isSpread) {
+      this.#pushFrame({ kind, location, items: [] });
       return;
     }
 
@@ -348,7 +355,7 @@ export class EdnReader {
     this.#stack.push({ kind: `spread ${kind}`, location, items: [] });
   }
 
-  #push(frame: Frame): void {
+  #pushFrame(frame: Frame): void {
     if (this.#stack.length > maxNestingDepth) {
       throw new EdnError(`nested more than ${maxNestingDepth} deep`, frame.location);
     }
@@ -395,7 +402,7 @@ export class EdnReader {
       if (frame.kind === 'skip') {
         return;
       }
-      form = taggedValue(frame.tag ?? '', form);
+      form = taggedValue(frame.tag!, form);
       start = frame.location;
     }
   }

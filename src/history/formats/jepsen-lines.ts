@@ -32,10 +32,11 @@ export class JepsenLinesParser {
       return;
     }
 
-    const [, logPrefix, content = text] = logLine.exec(text) ?? [];
+    const logMessage = logLine.exec(text)?.[2];
+    const content = logMessage ?? text;
     const parts = operationLine.exec(content);
     if (parts === null) {
-      const looksLikeOperation = logPrefix !== undefined || /^(?:\d+|:nemesis)\t/.test(content);
+      const looksLikeOperation = logMessage !== undefined || /^(?:\d+|:nemesis)\t/.test(content);
       if (looksLikeOperation) {
         throw this.history.parseError('expected process, :type, :f and value, with tabs between them', {
           line: this.#line,

@@ -102,12 +102,10 @@ function checkDepth(text: string): void {
 function hasMoreBracketsThan(text: string, count: number): boolean {
   let found = 0;
   for (const bracket of '[{') {
-    for (
-      let offset = text.indexOf(bracket);
-      offset >= 0 && found <= count;
-      offset = text.indexOf(bracket, offset + 1)
-    ) {
+    let offset = text.indexOf(bracket);
+    while (offset >= 0 && found <= count) {
       found++;
+      offset = text.indexOf(bracket, offset + 1);
     }
   }
   return found > count;
@@ -189,5 +187,6 @@ function stringifyWithBigints(value: unknown): string {
     return JSON.stringify(value) ?? 'null';
   }
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${stringifyWithBigints(field)}`).join(',')}}`;
+  const members = fields.map(([name, field]) => `${JSON.stringify(name)}:${stringifyWithBigints(field)}`);
+  return `{${members.join(',')}}`;
 }

@@ -17,7 +17,10 @@ import { SystemFormatter } from './formatter.ts';
 import { createModelNetwork, type ModelNetwork } from './network.ts';
 import { StateHasher, type SystemState, stateLayout } from './state-hash.ts';
 import { Permutations } from './symmetry.ts';
-import { type ActorAction, type ActorOutcome, ActorTransitions, type Envelope } from './transitions.ts';
+import { type ActorAction, type ActorOutcome, ActorTransitions, type Envelope, noId } from './transitions.ts';
+
+/** The delivered inputs are a bitmask in one word of the state. */
+const maxInputs = 30;
 
 /**
  * The model of an `ActorSystem`. Its actions are the deliveries and losses of messages, and each
@@ -47,7 +50,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
    * model of the same system, such as one on another thread, pass that model's `memory`.
    */
   constructor(system: ActorSystem<Local, Message, Input, History>, memory?: ComponentMemory) {
-    assert(system.inputs.length <= 30, 'a model must have at most 30 inputs');
+    assert(system.inputs.length <= maxInputs, `a model must have at most ${maxInputs} inputs`);
     this.#system = system;
     this.name = system.name;
     this.lifelines = system.names;
@@ -75,8 +78,12 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
 
   initialStates(): SystemState[] {
     const { names, history } = this.#system;
-    // No crashes and no inputs so far. Starting each actor fills in its word.
-    const words = [0, 0, this.#store.idOf({ history: history.initial }), ...names.map(() => 0)];
+    const crashCount = 0;
+    const deliveredInputs = 0;
+    const historyId = this.#store.idOf({ history: history.initial });
+    const words = [crashCount, deliveredInputs, historyId, ...names.map(() => noId)];
+
+    // Starting each actor fills in its word.
     for (const id of names.keys()) {
       this.#apply(words, id, this.#transitions.start(id));
     }
@@ -120,7 +127,10 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
         actions.push(crash);
       }
     }
-    for (let index = 0; up && index < inputs.length; index++) {
+    if (!up) {
+      return;
+    }
+    for (let index = 0; index < inputs.length; index++) {
       if (this.#canReceiveInput(state, node, index)) {
         actions.push({ kind: 'input', node, index, description: '' });
       }
@@ -180,7 +190,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     for (const envelope of sent) {
       this.#network.send(words, this.#messagesStart, envelope);
     }
-    if (observed !== 0) {
+    if (observed !== noId) {
       words[stateLayout.history] = this.#transitions.observe(words[stateLayout.history]!, id, observed);
     }
   }

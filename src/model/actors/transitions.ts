@@ -8,6 +8,11 @@ import { PairTable } from '../../base/pair-table.ts';
 import type { ActorSystem, ActorView, Command, Reaction } from './actor.ts';
 import type { ComponentStore } from './component-store.ts';
 
+/** No part in the component store has this ID, because IDs start at 1. */
+export const noId = 0;
+/** What a `PairTable` returns for an unknown pair. */
+const cacheMiss = 0;
+
 /** A message on the network. */
 export interface Envelope<Message> {
   readonly from: number;
@@ -23,8 +28,8 @@ export interface ActorOutcome {
   readonly stateId: number;
   readonly sent: readonly number[];
   /**
-   * The ID of the list of facts that the actor added to the model's history in this step, or 0 if
-   * it added none.
+   * The ID of the list of facts that the actor added to the model's history in this step, or `noId`
+   * if it added none.
    */
   readonly observed: number;
 }
@@ -94,7 +99,7 @@ export class ActorTransitions<Local, Message, Input, History> {
   /** The effect of a message on its receiver. Null if the message changes nothing. */
   deliver(stateId: number, envelope: number): ActorOutcome | null {
     const cached = this.#cache.get(stateId, envelope);
-    if (cached !== 0) {
+    if (cached !== cacheMiss) {
       return this.#outcomes[cached] ?? null;
     }
     return this.#cacheOutcome(stateId, envelope, this.#receive(stateId, envelope));
@@ -108,7 +113,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     // positive.
     const event = -1 - (index * eventKinds.length + eventKinds.indexOf(kind));
     const cached = this.#cache.get(stateId, event);
-    if (cached !== 0) {
+    if (cached !== cacheMiss) {
       return this.#outcomes[cached] ?? null;
     }
     return this.#cacheOutcome(stateId, event, this.#runEvent(stateId, kind, index));
@@ -137,6 +142,7 @@ export class ActorTransitions<Local, Message, Input, History> {
       for (const [index, description] of (actor.choices?.(id, local) ?? []).entries()) {
         events.push(event('choice', index, description));
       }
+      // An actor without a `crash` method has one way to crash, which keeps its state.
       const crashStates = actor.crash?.(id, local) ?? [{ description: '' }];
       for (const [index, { description }] of crashStates.entries()) {
         crashes.push(event('crash', index, description));
@@ -156,9 +162,10 @@ export class ActorTransitions<Local, Message, Input, History> {
    * of the list of facts.
    */
   observe(history: number, id: number, observed: number): number {
+    // The table takes pairs, so the facts and the actor are packed into one number.
     const key = observed * this.#system.names.length + id;
     const cached = this.#histories.get(history, key);
-    if (cached !== 0) {
+    if (cached !== cacheMiss) {
       return cached;
     }
 
@@ -221,7 +228,7 @@ export class ActorTransitions<Local, Message, Input, History> {
       return null;
     }
     const outcome = this.#outcome(view, reaction, stateId);
-    const changes = outcome.stateId !== stateId || outcome.sent.length > 0 || outcome.observed !== 0;
+    const changes = outcome.stateId !== stateId || outcome.sent.length > 0 || outcome.observed !== noId;
     return changes ? outcome : null;
   }
 
@@ -233,7 +240,7 @@ export class ActorTransitions<Local, Message, Input, History> {
   #outcome(
     before: Omit<ActorView<Local>, 'local'>,
     { local, commands }: Reaction<Local, Message>,
-    stateId = 0,
+    stateId = noId,
   ): ActorOutcome {
     const store = this.#store;
     const timers = this.#timersAfter(before.timers, commands);
@@ -249,9 +256,10 @@ export class ActorTransitions<Local, Message, Input, History> {
       }
     }
 
-    const observed = observations.length === 0 ? 0 : store.idOf(observations);
-    const isSame = stateId !== 0 && local === this.node(stateId).local && timers.join() === before.timers.join();
-    return { stateId: isSame ? stateId : store.idOf({ id: before.id, up: before.up, timers, local }), sent, observed };
+    const observed = observations.length === 0 ? noId : store.idOf(observations);
+    const isSame = stateId !== noId && local === this.node(stateId).local && timers.join() === before.timers.join();
+    const nextStateId = isSame ? stateId : store.idOf({ id: before.id, up: before.up, timers, local });
+    return { stateId: nextStateId, sent, observed };
   }
 
   /**
@@ -277,7 +285,8 @@ export class ActorTransitions<Local, Message, Input, History> {
     if (this.#cache.size > maxCachedOutcomes) {
       this.#clearCache();
     }
-    this.#cache.add(stateId, event, this.#outcomes.push(outcome) - 1);
+    this.#cache.add(stateId, event, this.#outcomes.length);
+    this.#outcomes.push(outcome);
     return outcome;
   }
 

@@ -28,13 +28,15 @@ export function getStateResponse<State, Action>(
   }
 
   const initials = model.initialStates();
-  const [first] = initials;
-  if (fingerprints.length === 0 && (first === undefined || initials.length > 1)) {
-    return listInitialStates(model, initials);
+  if (fingerprints.length === 0) {
+    const [initial] = initials;
+    if (initial === undefined || initials.length > 1) {
+      return listInitialStates(model, initials);
+    }
+    return buildStateResponse(model, { initial, steps: [] });
   }
 
-  const path =
-    fingerprints.length === 0 ? { initial: first as State, steps: [] } : pathOfFingerprints(model, fingerprints);
+  const path = pathOfFingerprints(model, fingerprints);
   if (path === null) {
     throw new ChaosError('no-such-path', 'no such path in this model: the link may be for different model options');
   }
@@ -75,6 +77,7 @@ function buildStateResponse<State, Action>(model: Model<State, Action>, path: Pa
 
 function propertyStatus<State>(property: Property<State>, states: readonly State[]): PropertyStatus {
   const { name, expectation } = property;
+  // An `always` property is decided where it first fails, and the others where they first hold.
   const decidingValue = expectation !== 'always';
   const index = states.findIndex((state) => property.holds(state) === decidingValue);
   return { name, expectation, holds: property.holds(states.at(-1)!), decidedAt: index === -1 ? null : index };

@@ -95,12 +95,12 @@ class ParallelSearch<State, Action> {
     while (this.#stopReason === null && this.#local.advance(this.#progress().depth)) {
       if (isDecided(this.#model, this.#discoveries)) {
         this.#stopReason = 'found';
-      } else if (this.#local.completeDepth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) {
+      } else if (this.#local.completeDepth >= this.#maxDepth) {
         this.#stopReason = 'depth';
       } else if (this.#local.expander.counts.unique < statesBeforeThreads || this.#options.workers === 1) {
         await this.#expandLevelLocally();
       } else {
-        await this.#expandLevel();
+        await this.#expandLevelOnThreads();
       }
     }
     return this.#result(this.#local.completeDepth);
@@ -111,7 +111,7 @@ class ParallelSearch<State, Action> {
     this.#queueLevel();
     while (this.#queue.length > 0 && this.#stopReason === null) {
       await this.#threads.run(
-        () => this.#nextTask(() => this.#queue.pop(), 'dfs'),
+        () => this.#nextTask('dfs'),
         (_, reply) => {
           this.#queue.push(...reply.blocks.map(toWorkItem));
           this.#checkLimits();
@@ -123,10 +123,12 @@ class ParallelSearch<State, Action> {
       await this.#growIfFull();
     }
 
-    if (this.#progress().depth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) {
+    if (this.#progress().depth >= this.#maxDepth) {
       this.#stopReason ??= 'depth';
     }
-    return this.#result(this.#stopReason === null ? this.#progress().depth : 0);
+    // A depth-first search that stopped early may have missed states at any depth.
+    const completeDepth = this.#stopReason === null ? this.#progress().depth : 0;
+    return this.#result(completeDepth);
   }
 
   async simulation(): Promise<SearchResult<State, Action>> {
@@ -173,6 +175,10 @@ class ParallelSearch<State, Action> {
     return this.#startedThreads;
   }
 
+  get #maxDepth(): number {
+    return this.#options.depth ?? Number.POSITIVE_INFINITY;
+  }
+
   get #discoveries(): ReadonlyMap<number, Discovery> {
     return this.#startedThreads?.discoveries ?? this.#local.expander.discoveries;
   }
@@ -207,11 +213,11 @@ class ParallelSearch<State, Action> {
   }
 
   /** Expands all states in a level on the worker threads. */
-  async #expandLevel(): Promise<void> {
+  async #expandLevelOnThreads(): Promise<void> {
     this.#queueLevel();
     while (this.#queue.length > 0 && this.#stopReason === null) {
       await this.#threads.run(
-        () => this.#nextTask(() => this.#queue.shift(), 'expand'),
+        () => this.#nextTask('expand'),
         (task, reply) => {
           this.#local.next.push(...reply.blocks);
           if (reply.resumeAt !== null) {
@@ -235,11 +241,12 @@ class ParallelSearch<State, Action> {
    * Returns the next task for a thread. Returns null if there is no more work, the search must
    * stop, or the visited set needs to grow first.
    */
-  #nextTask<T extends 'expand' | 'dfs'>(next: () => WorkItem | undefined, type: T): (Task & { type: T }) | null {
+  #nextTask<T extends 'expand' | 'dfs'>(type: T): (Task & { type: T }) | null {
     if (this.#stopReason !== null || this.#visited.isFull) {
       return null;
     }
-    const work = next();
+    // Depth-first search takes the newest block, and breadth-first search the oldest.
+    const work = type === 'dfs' ? this.#queue.pop() : this.#queue.shift();
     return work === undefined ? null : ({ type, ...work } as Task & { type: T });
   }
 

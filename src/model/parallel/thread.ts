@@ -23,9 +23,18 @@ const stack: FrontierEntry[] = [];
 const writer = new FrontierWriter((block) => fullBlocks.push(block));
 const walker = new Walker(model, seededRandom(seed), depth ?? defaultWalkDepth);
 
-/** Adds a new state to the next level's block, or to the stack in a depth-first search. */
-let push = (entry: FrontierEntry): void => writer.push(entry);
-const expander = new Expander(model, visited, (entry) => push(entry), depth);
+const expander = new Expander(model, visited, addToFrontier, depth);
+/** Set by the first depth-first task. A thread serves only one search. */
+let isDepthFirst = false;
+
+/** Adds a new state to the stack, or to the next level's block in a breadth-first search. */
+function addToFrontier(entry: FrontierEntry): void {
+  if (isDepthFirst) {
+    stack.push(entry);
+  } else {
+    writer.push(entry);
+  }
+}
 
 /**
  * The number of states that a thread searches depth-first before handing its remaining work back
@@ -103,17 +112,15 @@ function expandBlock(reader: FrontierReader): number | null {
  * sent first.
  */
 function searchDepthFirstFrom(reader: FrontierReader): void {
-  push = (entry) => stack.push(entry);
+  isDepthFirst = true;
   while (!reader.done) {
     stack.push(reader.next());
   }
 
-  for (
-    let remaining = statesPerDfsTask;
-    remaining > 0 && stack.length > 0 && !visited.isFull;
-    remaining -= statesPerDfsBatch
-  ) {
+  let remaining = statesPerDfsTask;
+  while (remaining > 0 && stack.length > 0 && !visited.isFull) {
     expandDepthFirst(expander, stack, statesPerDfsBatch);
+    remaining -= statesPerDfsBatch;
   }
 
   const half = Math.ceil(stack.length / 2);

@@ -4,8 +4,7 @@
 // the history, with the name of any property that it violates.
 //
 // The history is part of every state. Its sets are therefore kept sorted, so that the same facts in
-// another order do not make a new state. The shared rules take node names only for their messages,
-// which are not used here, so most get ''.
+// another order do not make a new state.
 
 import { unreachable } from '../../base/assert.ts';
 import { checkElectionSafety } from '../../checker/protocol.ts';
@@ -81,6 +80,9 @@ export function hasAtMostOnceDelivery({ network }: RaftScope): boolean {
   return network !== 'unordered-duplicating';
 }
 
+/** The shared rules take node names only for their messages, which are not used here. */
+const unnamed = '';
+
 export function createHistoryRecorder(scope: RaftScope): HistoryRecorder<RaftHistory> {
   const committed = (initialClusterOf(scope)?.committed ?? []).map((entry) => ({ entry, term: entry.term }));
   return {
@@ -137,15 +139,17 @@ function recordElection(history: RaftHistory, node: number, term: number): RaftH
  */
 function recordCommits(history: RaftHistory, { from, entries, term }: Observation & { type: 'commits' }): RaftHistory {
   // Entries after a gap are not appended, and so count as different below.
-  const next = history.committed.length + 1;
-  const added = from > next ? [] : entries.slice(next - from).map((entry) => ({ entry, term }));
+  const nextIndex = history.committed.length + 1;
+  const added = from > nextIndex ? [] : entries.slice(nextIndex - from).map((entry) => ({ entry, term }));
   const extended = added.length === 0 ? history : { ...history, committed: [...history.committed, ...added] };
 
-  const differs = entries.some((entry, index) => {
-    const recorded = extended.committed[from + index - 1];
-    return (
-      recorded === undefined || checkStateMachineSafety('', from + index, entry, recorded.entry, '', sameEntry) !== null
-    );
+  const differs = entries.some((entry, offset) => {
+    const logIndex = from + offset;
+    const recorded = extended.committed[logIndex - 1];
+    if (recorded === undefined) {
+      return true;
+    }
+    return checkStateMachineSafety(unnamed, logIndex, entry, recorded.entry, unnamed, sameEntry) !== null;
   });
   return differs ? withViolation(extended, 'State Machine Safety') : extended;
 }
@@ -245,7 +249,7 @@ function recordResponse(
       const served = { ...next, reads, servedReads: history.servedReads + 1 };
       // A read must see every message that any client knew about when the read began, and it must
       // see only committed messages.
-      const isFresh = read !== undefined && checkReadFreshness('', position, read.maxReportedPosition) === null;
+      const isFresh = read !== undefined && checkReadFreshness(unnamed, position, read.maxReportedPosition) === null;
       return isFresh && position <= messages.length ? served : withViolation(served, 'Linearizable Reads');
     }
     default:

@@ -37,6 +37,7 @@ export class NodeStepper {
   readonly #commands: Command<Message>[] = [];
   readonly #effects: EffectQueue;
   readonly #names: readonly string[];
+  /** The node as it was before the step. `#local` and `#state` are the working copies. */
   readonly #before: { readonly state: State; readonly local: RaftLocal };
   readonly #local: RaftLocalDraft;
   #state: State;
@@ -62,7 +63,7 @@ export class NodeStepper {
     this.#before = { state, local };
     this.#state = state;
     this.#local = { ...local, truncated: false, installed: false };
-    this.#effects = new EffectQueue((effect) => this.#perform(effect), local.heldEffects);
+    this.#effects = new EffectQueue((effect) => this.#applyEffect(effect), local.heldEffects);
   }
 
   handle(event: Event): void {
@@ -207,7 +208,7 @@ export class NodeStepper {
     return true;
   }
 
-  #perform(effect: Effect): void {
+  #applyEffect(effect: Effect): void {
     switch (effect.type) {
       case 'persist':
         this.#local.writes = [...this.#local.writes, effect.write];
@@ -319,6 +320,7 @@ export class NodeStepper {
     if (role.name === 'leader' && before.role.name !== 'leader') {
       this.observations.push({ type: 'elected', term });
     } else if (role.name === 'leader' && log !== before.log) {
+      // The rule needs the node's name only for its message, which is not used here.
       const violation = checkLeaderAppendOnly('', term, new StateLog(before), new StateLog(after));
       if (violation !== null) {
         this.observations.push({ type: 'rewrote-log', term });

@@ -52,10 +52,13 @@ export const clock: NemesisKind = {
     return async (cluster, first) => {
       const fault = cycle.next();
       const chosen = await targets.choose(cluster, first);
-      const fast = chosen.nodes.map(() => random.integer(0, 1) === 1);
-      const changes = fast.map((isFast) =>
-        fault === 'drift' ? { rate: isFast ? rate : 1 / rate } : { jumpMs: isFast ? jumpMs : -jumpMs },
-      );
+      const changes = chosen.nodes.map(() => {
+        const isAhead = random.integer(0, 1) === 1;
+        if (fault === 'drift') {
+          return { rate: isAhead ? rate : 1 / rate };
+        }
+        return { jumpMs: isAhead ? jumpMs : -jumpMs };
+      });
       return { fault, ...chosen, changes };
     };
   },
@@ -83,17 +86,17 @@ function createFault(nodes: readonly string[], changes: readonly ClockChange[], 
 
   let injected: ClockEvidence | null = null;
   return {
-    description: nodes.map((node, index) => `${node} ${describeChange(changes[index] ?? {})}`).join(', '),
+    description: nodes.map((node, index) => `${node} ${describeChange(changes[index]!)}`).join(', '),
     // A node with a faulty clock may start elections too early, so count it as unavailable.
     // Progress is expected only if the other nodes form a quorum.
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {
-      injected = await change(cluster, clocks, nodes, changes);
+      injected = await changeAndMeasure(cluster, clocks, nodes, changes);
       return injected;
     },
     heal: async () => {
-      const healed = await change(cluster, clocks, nodes, inverse);
+      const healed = await changeAndMeasure(cluster, clocks, nodes, inverse);
       // Check again whether the fault had an effect, if none was detected at injection. On a slow
       // network, a small drift can be lost in the measurement error at first, yet be clear over the
       // fault's whole duration. Use only readings from before the clocks were restored, because the
@@ -129,6 +132,7 @@ function describeChange({ rate, jumpMs }: ClockChange): string {
   return `clock jumps by ${(jumpMs ?? 0) / 1000} s`;
 }
 
+/** One reading for each node, which is null if its clocks could not be read. */
 type Readings = readonly (Reading | null)[];
 
 interface ClockEvidence extends Evidence {
@@ -145,8 +149,8 @@ function describeDrift(
   return nodes.flatMap((node, index) => {
     const start = from[index] ?? null;
     const end = to[index] ?? null;
-    const { sentence, matchesRequest, isAccurate } = compareClocks(node, changes[index] ?? {}, start, start, end);
-    return matchesRequest && !isAccurate ? [sentence] : [];
+    const { sentence, showsFault } = compareClocks(node, changes[index]!, { before: start, start, end });
+    return showsFault ? [sentence] : [];
   });
 }
 
@@ -154,24 +158,28 @@ function describeDrift(
  * Changes the clocks and compares them with true time before and after. The result is `effective`
  * if at least one clock changed as requested and now differs from a correct clock.
  */
-async function change(
+async function changeAndMeasure(
   cluster: Cluster,
   clocks: ClockFaults,
   nodes: readonly string[],
   changes: readonly ClockChange[],
 ): Promise<ClockEvidence> {
   const before = await readAllClocks(cluster, clocks, nodes);
-  await Promise.all(nodes.map((node, index) => clocks.set(node, changes[index] ?? {})));
+  await Promise.all(nodes.map((node, index) => clocks.set(node, changes[index]!)));
   const start = await readAllClocks(cluster, clocks, nodes);
   await sleep(cluster.clock, measureMs);
   const end = await readAllClocks(cluster, clocks, nodes);
 
   const results = nodes.map((node, index) =>
-    compareClocks(node, changes[index] ?? {}, before[index] ?? null, start[index] ?? null, end[index] ?? null),
+    compareClocks(node, changes[index]!, {
+      before: before[index] ?? null,
+      start: start[index] ?? null,
+      end: end[index] ?? null,
+    }),
   );
   return {
     evidence: results.map(({ sentence }) => sentence),
-    effective: results.some(({ matchesRequest, isAccurate }) => matchesRequest && !isAccurate),
+    effective: results.some(({ showsFault }) => showsFault),
     observed: { before, start, end },
   };
 }
@@ -238,21 +246,17 @@ async function readClocks(
 
 /**
  * Compares a node's clocks with true time, measuring the monotonic clock's rate and the wall
- * clock's jump. `matchesRequest` reports whether the measurements match the requested change, and
- * `isAccurate` whether they match a correct clock.
+ * clock's jump. `showsFault` means that they match the requested change, and not a correct clock.
  */
 function compareClocks(
   node: string,
   change: ClockChange,
-  before: Reading | null,
-  start: Reading | null,
-  end: Reading | null,
-) {
+  { before, start, end }: Record<'before' | 'start' | 'end', Reading | null>,
+): { sentence: string; showsFault: boolean } {
   if (before === null || start === null || end === null || before.boot !== start.boot || start.boot !== end.boot) {
     return {
       sentence: `${node}: could not be measured (no response, or restarted)`,
-      matchesRequest: false,
-      isAccurate: true,
+      showsFault: false,
     };
   }
 
@@ -263,9 +267,12 @@ function compareClocks(
 
   const matchesRate = (expected: number): boolean => Math.abs(rate - expected) < rateTolerance * expected;
   const matchesJump = (expectedMs: number): boolean => Math.abs(jumpMs - expectedMs) < jumpToleranceMs;
+  const matchesRequest = change.rate === undefined ? matchesJump(change.jumpMs ?? 0) : matchesRate(change.rate);
+  const isAccurate = matchesRate(1) && matchesJump(0);
+
+  const jumpS = (jumpMs / 1000).toFixed(3);
   return {
-    sentence: `${node}: clock runs at ${rate.toFixed(3)} times real time, wall clock jumped by ${(jumpMs / 1000).toFixed(3)} s`,
-    matchesRequest: change.rate === undefined ? matchesJump(change.jumpMs ?? 0) : matchesRate(change.rate),
-    isAccurate: matchesRate(1) && matchesJump(0),
+    sentence: `${node}: clock runs at ${rate.toFixed(3)} times real time, wall clock jumped by ${jumpS} s`,
+    showsFault: matchesRequest && !isAccurate,
   };
 }

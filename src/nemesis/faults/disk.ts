@@ -45,7 +45,12 @@ export const disk: NemesisKind = {
       return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
     }
     const recorded = Array.isArray(target['flips']) ? (target['flips'] as Partial<BitFlip>[]) : [];
-    return createBitFlips(nodes, recorded, cluster);
+    // If the target has no position for a node, the first bit of its log is flipped.
+    const flips = nodes.map((_, index) => ({
+      fraction: recorded[index]?.fraction ?? 0,
+      bit: recorded[index]?.bit ?? 0,
+    }));
+    return createBitFlips(nodes, flips, cluster);
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
@@ -175,9 +180,15 @@ function errorEffect(fault: 'full' | 'eio', baseline: DiskCounters, now: DiskCou
   };
 }
 
-/** Matches what programs print when they find a damaged file. */
-const corruptionPattern =
-  /cannot start|corrupted|(checksum|crc) (mismatch|error)|incorrect .*checksum|bad file format/i;
+/** What programs print when they find a damaged file. */
+const corruptionPhrases = [
+  'cannot start',
+  'corrupted',
+  '(checksum|crc) (mismatch|error)',
+  'incorrect .*checksum',
+  'bad file format',
+];
+const corruptionPattern = new RegExp(corruptionPhrases.join('|'), 'i');
 /** Matches the state of a process that exited with an error, and not by SIGKILL. */
 const errorExitPattern = /^exited with (?!0|137)/;
 
@@ -186,9 +197,9 @@ const errorExitPattern = /^exited with (?!0|137)/;
  */
 function excerpt(output: string): string {
   const match = corruptionPattern.exec(output);
-  return output
-    .slice(0, Math.max(maxOutputChars, match === null ? 0 : match.index + match[0].length))
-    .slice(-maxOutputChars);
+  const matchEnd = match === null ? 0 : match.index + match[0].length;
+  const upToMatch = output.slice(0, Math.max(maxOutputChars, matchEnd));
+  return upToMatch.slice(-maxOutputChars);
 }
 
 /**
@@ -196,7 +207,7 @@ function excerpt(output: string): string {
  * until the bit is flipped back. The fault counts as effective if a node exits with an error, or
  * its last output mentions damage.
  */
-function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFlip>[], cluster: Cluster): Fault {
+function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'the backend supports this fault');
   return {
     description: `bitflip on ${nodes.join(' ')}`,
@@ -206,9 +217,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFli
     inject: async (name) => {
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       const flipped = await Promise.all(
-        nodes.map((node, index) =>
-          disks.flipBit(`${name} ${index}`, node, flips[index]?.fraction ?? 0, flips[index]?.bit ?? 0),
-        ),
+        flips.map(({ fraction, bit }, index) => disks.flipBit(`${name} ${index}`, nodes[index]!, fraction, bit)),
       );
       await Promise.all(nodes.map((node) => cluster.restart(node)));
 

@@ -37,21 +37,22 @@ export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: R
 
     // An isolated leader gets about one entry from each of its clients, and under the usual load
     // its successor would overtake that at once.
-    if (log === 'longer' && leader !== null) {
+    const loadsOnlyLeader = log === 'longer' && leader !== null;
+    if (loadsOnlyLeader) {
       load.restrict({ node: old, count: Number.POSITIVE_INFINITY });
       await round.sleep(drainMs);
     }
 
     // Cut off the leader, and wait for a successor.
     const note = leader === null ? { note: 'no leader found' } : {};
-    const first = await round.inject({ shape: 'isolate-leader', groups: split(cluster.nodes, [old]), ...note });
+    const leaderCut = await round.inject({ shape: 'isolate-leader', groups: split(cluster.nodes, [old]), ...note });
     const successor = leader === null ? null : await awaitLeaderOtherThan(old, round);
     if (successor === null) {
       // Without load on the other nodes, this partition says nothing about a failover.
-      if (log !== 'longer' || leader === null) {
-        await first.awaitService();
+      if (!loadsOnlyLeader) {
+        await leaderCut.awaitService();
       }
-      await first.heal();
+      await leaderCut.heal();
       return load.restrict(null);
     }
 
@@ -66,16 +67,16 @@ export function divergeLogs(logs: readonly (typeof oldLogs)[number][], random: R
     const others = serving.filter((node) => node !== old);
     const minority = moveFirst(successor, others).slice(0, Math.floor((serving.length - 1) / 2));
     const logEnds = await describeLogs(cluster, [old, successor]);
-    const second = await round.inject({
+    const successorCut = await round.inject({
       shape: 'halves',
       groups: split(cluster.nodes, minority),
       note: `the old leader ${old} rejoins without its successor ${successor}${logEnds}`,
     });
     load.restrict(null);
-    await first.heal();
+    await leaderCut.heal();
 
-    await Promise.all([round.sleep(forMs), second.awaitService()]);
-    await second.heal();
+    await Promise.all([round.sleep(forMs), successorCut.awaitService()]);
+    await successorCut.heal();
   };
 }
 
@@ -99,7 +100,7 @@ async function awaitWrite(node: string | null, { forMs, load, poll, sleep }: Rou
     if (node !== null) {
       load.restrict({ node, count: 1 });
     }
-    await poll(forMs / 4, async () => load.acknowledgedWrites() > before || null);
+    await poll(forMs / 4, async () => (load.acknowledgedWrites() > before ? true : null));
   }
 }
 
@@ -113,6 +114,7 @@ async function awaitCompaction(old: string, successor: string, { cluster, forMs,
     const [behind, ahead] = await Promise.all(
       [old, successor].map((node) => nodeStatus(cluster, node, statusTimeoutMs)),
     );
+    // If the successor reports no snapshots, there is nothing to wait for.
     const compactedIndex = ahead?.snapshotIndex ?? Number.POSITIVE_INFINITY;
     const oldLastIndex = behind?.lastIndex ?? behind?.commitIndex ?? 0;
     return compactedIndex > oldLastIndex ? true : null;

@@ -51,6 +51,7 @@ export const membership: NemesisKind = {
       const shape = shapes.next();
       const { target, nodes, ...note } = await chooser.choose(cluster, first);
       const all = servingNodes(cluster);
+      // At least one voter must remain.
       const excluded = nodes.slice(0, all.length - 1);
       return { shape, target, stages: membershipStages(shape, all, excluded, random), ...note };
     };
@@ -111,7 +112,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
         observed.push(confirmedBy);
       }
 
-      const effective = stages.some((stage, index) => provesEffect(stage, observed[index] ?? []));
+      const effective = stages.some((stage, index) => provesEffect(stage, observed[index]!));
       await Promise.all(offline.map((node) => cluster.kill(node)));
       return { evidence, effective, observed: { confirmedBy: observed } };
     },
@@ -147,7 +148,9 @@ function describeConfirmation(
   error: string | null,
 ): string {
   const failure = error === null ? '' : ` (change failed: ${error})`;
-  return `committed according to ${confirmedBy.join(' ') || 'no member'}: ${describeMembership(servingNodes(cluster), stage)}${failure}`;
+  const witnesses = confirmedBy.join(' ') || 'no member';
+  const members = describeMembership(servingNodes(cluster), stage);
+  return `committed according to ${witnesses}: ${members}${failure}`;
 }
 
 function parseStages(target: FaultTarget, cluster: Cluster): readonly MemberNames[] {

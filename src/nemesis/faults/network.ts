@@ -19,6 +19,8 @@ type FaultType = (typeof faultTypes)[number];
 
 const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((reset) => reset === fault);
 
+const minPingBytes = 64;
+const maxPingBytes = 60_000;
 const pingCount = 40;
 /**
  * The number of messages that a fault must affect, according to the network's counters, to count as
@@ -103,6 +105,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   const condition = toLinkCondition(target, cluster);
   const baseline = new Map<Link, LinkTraffic>();
   const bytes = pingBytes(target);
+  // The link that is pinged. Undefined if other faults have cut all of them.
   let probed: Link | undefined;
   let isDetected = false;
 
@@ -139,11 +142,9 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
       const { sentence, all, affected } = await countAffected(faults, fault, baseline);
       await faults.restore(name);
       const after = await ping(faults, probed, bytes);
-      const sentences = isDetected
-        ? [sentence]
-        : [sentence, 'pings did not detect the fault; relying on link counters'];
+      const caveats = isDetected ? [] : ['pings did not detect the fault; relying on link counters'];
       return {
-        evidence: [...sentences, describePings('after healing', probed, after)],
+        evidence: [sentence, ...caveats, describePings('after healing', probed, after)],
         effective: isDetected || affected >= minAffected(fault),
         observed: { all, affected, after },
       };
@@ -156,7 +157,10 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
  * sized to need about three times the bandwidth limit.
  */
 function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
-  return fault === 'bandwidth' ? Math.min(60_000, Math.max(64, Math.ceil(kilobytes * 15))) : 64;
+  if (fault !== 'bandwidth') {
+    return minPingBytes;
+  }
+  return Math.min(maxPingBytes, Math.max(minPingBytes, Math.ceil(kilobytes * 15)));
 }
 
 /** Whether the test messages show a problem during the fault that was absent before it. */
@@ -237,7 +241,8 @@ async function countAffected(faults: NetworkFaults, fault: FaultType, before: Re
     // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every
     // transmission, including retransmissions. Loss, duplication and reordering act on messages,
     // each of which is counted once.
-    all += fault === 'delay' || fault === 'bandwidth' ? now.sent - baseline.sent : now.messages - baseline.messages;
+    const unit = fault === 'delay' || fault === 'bandwidth' ? 'sent' : 'messages';
+    all += now[unit] - baseline[unit];
     affected += count(now) - count(baseline);
   }
   const sentence = `link counters (excluding pings): ${affected} of ${all} transmissions ${label} on ${before.size} links`;
@@ -267,5 +272,6 @@ function describePings(phase: string, link: Link | undefined, stats: EchoStats |
     return `${phase}, ${link.to} was unreachable from ${link.from} because of another fault`;
   }
   const median = medianMs === null ? '' : `, median ${medianMs.toFixed(1)} ms`;
-  return `${phase}, pings ${link.from}→${link.to}: ${received} of ${sent} received, ${duplicated} duplicated, ${reordered} reordered${median}`;
+  const counts = `${received} of ${sent} received, ${duplicated} duplicated, ${reordered} reordered`;
+  return `${phase}, pings ${link.from}→${link.to}: ${counts}${median}`;
 }

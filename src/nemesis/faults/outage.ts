@@ -47,15 +47,15 @@ export function createOutage(
 
     const evidence: string[] = [];
     for (const [node, { state, detail, connection, startCount }] of after) {
-      const isRestarted = cluster.restartsNodes && startCount > (before.get(node)?.startCount ?? 0);
+      const previous = before.get(node)!;
+      const isRestarted = cluster.restartsNodes && startCount > previous.startCount;
       // The kubelet reports a restart only after the new process may have begun to listen.
       const isDead = state === 'dead' && (connection !== 'accepted' || cluster.restartsNodes);
-      if ((isDead || isRestarted) && before.get(node)?.state !== 'dead') {
+      if ((isDead || isRestarted) && previous.state !== 'dead') {
         killed.push(node);
       }
-      evidence.push(
-        `${node}: process ${before.get(node)?.detail}, then ${isRestarted ? 'restarted' : detail}, ${describeConnection(connection)}`,
-      );
+      const outcome = isRestarted ? 'restarted' : detail;
+      evidence.push(`${node}: process ${previous.detail}, then ${outcome}, ${describeConnection(connection)}`);
     }
 
     const observed = { before: Object.fromEntries(before), after: Object.fromEntries(after) };
@@ -69,11 +69,12 @@ export function createOutage(
     const evidence = await Promise.all(
       after.map(async ([node, current]) => {
         const pids = `pid ${before.get(node)?.pid ?? 'none'} → ${current.pid ?? 'none'}`;
-        return `${node}: ${pids}, start count ${current.startCount}, ${await describeResponse(cluster, node, current)}`;
+        const response = await describeResponse(cluster, node, current);
+        return `${node}: ${pids}, start count ${current.startCount}, ${response}`;
       }),
     );
     const effective = after.some(
-      ([node, { startCount }]) => killed.includes(node) && startCount > (before.get(node)?.startCount ?? 0),
+      ([node, { startCount }]) => killed.includes(node) && startCount > before.get(node)!.startCount,
     );
     evidence.push(...(await extraEvidence(nodes)));
     return { evidence, effective, observed: { after: Object.fromEntries(after) } };

@@ -107,13 +107,14 @@ function parseSide(options: NemesisOptions, context: NemesisContext) {
 
 function parseShapes(options: NemesisOptions, context: NemesisContext): readonly PartitionShape[] {
   const nodeCount = context.nodes.length;
+  // `diverge` is no shape of its own, but a sequence of faults, which `createSequence` provides.
   const chosen = options.get('shape') === 'diverge' ? shapes : allowedChoices(options, 'shape', shapes);
   const feasible = feasibleShapes(nodeCount, context.hosts?.length ?? 1, chosen);
   if (feasible.length > 0) {
     return feasible;
   }
 
-  const [shape = 'halves'] = chosen;
+  const shape = chosen[0]!;
   if (shape === 'hosts') {
     throw new UsageError('bad-nemesis', 'nemesis partition: shape=hosts requires more than one machine', {
       remedy: 'Use --kubernetes with pods on several machines, or use another shape.',
@@ -137,7 +138,7 @@ async function chooseGroups(
   selector: TargetSelector<PartitionShape>,
 ): Promise<ChosenGroups> {
   const half = Math.floor(cluster.nodes.length / 2);
-  const [first = ''] = shuffled;
+  const first = shuffled[0]!;
 
   switch (shape) {
     case 'halves':
@@ -153,7 +154,8 @@ async function chooseGroups(
       return { groups: random.integer(0, 1) === 0 ? groups : groups.toReversed() };
     }
     case 'bridge': {
-      const [left = [], right = []] = split(shuffled.slice(1), shuffled.slice(1, 1 + half));
+      const others = shuffled.slice(1);
+      const [left = [], right = []] = split(others, others.slice(0, half));
       return { groups: [left, [first], right] };
     }
     case 'ring':
@@ -194,16 +196,18 @@ function isGroups(groups: unknown, cluster: Cluster): groups is readonly (readon
 async function inject(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
   await cluster.partitions.cut(fault, links);
   const open = await cluster.partitions.probe();
-  const leaking = links.filter((link) => includes(open, link));
+  const leaking = links.filter((link) => includesLink(open, link));
   const sentence =
     leaking.length === 0
       ? `probes: all ${links.length} cut links are blocked`
-      : `probes: ${leaking.length} of ${links.length} cut links are still open: ${format(leaking)}`;
+      : `probes: ${leaking.length} of ${links.length} cut links are still open: ${formatLinks(leaking)}`;
   return { evidence: [sentence], effective: links.length > 0 && leaking.length === 0, observed: { leaking } };
 }
 
 async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
-  const dropped = (await cluster.partitions.dropped()).filter((count) => count.packets > 0 && includes(links, count));
+  const dropped = (await cluster.partitions.dropped()).filter(
+    (count) => count.packets > 0 && includesLink(links, count),
+  );
   const packets = dropped.reduce((sum, count) => sum + count.packets, 0);
   await cluster.partitions.heal(fault);
   const stillClosed = await probeUntilOpen(cluster, links);
@@ -212,7 +216,7 @@ async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Pr
     `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
     stillClosed.length === 0
       ? 'probes: all links are open again'
-      : `probes: still blocked after healing (possibly by another fault): ${format(stillClosed)}`,
+      : `probes: still blocked after healing (possibly by another fault): ${formatLinks(stillClosed)}`,
   ];
   return { evidence, effective: dropped.length === links.length, observed: { dropped, stillClosed } };
 }
@@ -224,7 +228,7 @@ async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Pr
 async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise<readonly Link[]> {
   for (let attempt = 1; ; attempt++) {
     const open = await cluster.partitions.probe();
-    const closed = links.filter((link) => !includes(open, link));
+    const closed = links.filter((link) => !includesLink(open, link));
     if (closed.length === 0 || attempt === maxProbes) {
       return closed;
     }
@@ -232,10 +236,10 @@ async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise
   }
 }
 
-function includes(links: readonly Link[], link: Link): boolean {
+function includesLink(links: readonly Link[], link: Link): boolean {
   return links.some((candidate) => candidate.from === link.from && candidate.to === link.to);
 }
 
-function format(links: readonly Link[]): string {
+function formatLinks(links: readonly Link[]): string {
   return links.map((link) => `${link.from}→${link.to}`).join(', ');
 }

@@ -51,7 +51,10 @@ function callTimeoutMs(call: number): number {
 function createFault(nodes: readonly string[], call: number | null, files: PowerCutFiles, cluster: Cluster): Fault {
   const faults = present(cluster.power, 'the backend supports this fault');
   const [first, ...others] = nodes;
-  /** The disk call before which the power was cut, or null if the node never made it. */
+  /**
+   * The one cut that all nodes wait for, once it has begun. Resolves to the disk call that it
+   * preceded, or to null if the node never made that call.
+   */
   let stoppedAt: Promise<string | null> | null = null;
   /** For each node, the files that kept their unsynced writes. */
   const spared = new Map<string, readonly string[]>();

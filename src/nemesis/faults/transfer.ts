@@ -7,6 +7,8 @@ import type { Fault, NemesisKind } from '../nemesis.ts';
 import { parseNumberOption } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 
+/** The term in the status of a system that reports none. */
+const noTerm = 0;
 const statusTimeoutMs = 500;
 const transferTimeoutMs = 2000;
 const pollIntervalMs = 20;
@@ -97,6 +99,7 @@ async function transferTo(cluster: Cluster, transferee: string): Promise<Transfe
     ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
   );
 
+  // After a failed request, look for a confirmation without waiting for one.
   const witness = await waitForConfirmation(cluster, transferee, leader, result.ok ? transferTimeoutMs : 0);
   const failure = result.ok ? '' : `, transfer request failed (${result.error.message})`;
   if (witness === null) {
@@ -109,13 +112,13 @@ async function transferTo(cluster: Cluster, transferee: string): Promise<Transfe
 }
 
 function describeLeader(node: string, term: number): string {
-  return term === 0 ? `${node} is leader` : `${node} is leader in term ${term}`;
+  return term === noTerm ? `${node} is leader` : `${node} is leader in term ${term}`;
 }
 
 /** Waits for another node to confirm the leadership transfer. Resolves to null on timeout. */
 async function waitForConfirmation(cluster: Cluster, transferee: string, before: ReportedStatus, timeoutMs: number) {
   const others = servingNodes(cluster).filter((node) => node !== transferee);
-  const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === 0;
+  const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === noTerm;
   return pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
     const statuses = await Promise.all(others.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
     const responses = statuses.filter((status) => status !== null);

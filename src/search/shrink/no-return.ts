@@ -84,8 +84,8 @@ export async function findPointOfNoReturn(request: NoReturnRequest): Promise<Poi
     return null;
   }
   const noReturn = { after: countOutcomes(after), before: before === null ? null : countOutcomes(before) };
-  const minCount = Math.min(noReturn.after.count, noReturn.before?.count ?? minSamples);
-  return minCount < minSamples ? null : noReturn;
+  const hasEnoughSamples = [noReturn.after, noReturn.before].every((side) => side === null || side.count >= minSamples);
+  return hasEnoughSamples ? noReturn : null;
 }
 
 /** Runs continuations from a point until it has `count` outcomes. */
@@ -95,7 +95,7 @@ async function sample(request: NoReturnRequest, { atMs, outcomes }: BranchPoint,
     while (outcomes.length < count) {
       const branch = outcomes.length;
       outcomes.push(null); // Keeps other workers from taking the same branch.
-      outcomes[branch] = await isFailing(request, atMs, branch);
+      outcomes[branch] = await continuationFails(request, atMs, branch);
     }
   };
   await Promise.all(Array.from({ length: request.pool.size }, runWorker));
@@ -105,7 +105,7 @@ function isAvoidable({ outcomes }: BranchPoint): boolean {
   return outcomes.filter((hasFailed) => hasFailed === false).length > maxPasses;
 }
 
-async function isFailing(
+async function continuationFails(
   { pool, run, failure, shouldStop }: NoReturnRequest,
   atMs: number,
   branch: number,
@@ -168,9 +168,10 @@ export function createContinuation(run: ScriptedRun, { atMs, branch }: Reseed): 
 
   const reschedule = (fault: PlannedFault): PlannedFault => {
     const startNs = random.integer(fromNs, endNs);
-    const names = random.shuffle(run.nodes);
-    const { target } = renameFaultNodes(fault, new Map(run.nodes.map((node, index) => [node, names[index] ?? node])));
-    return { ...fault, target, startNs, stopNs: fault.stopNs - fault.startNs + startNs };
+    const durationNs = fault.stopNs - fault.startNs;
+    const shuffled = random.shuffle(run.nodes);
+    const newNames = new Map(run.nodes.map((node, index) => [node, shuffled[index]!]));
+    return { ...renameFaultNodes(fault, newNames), startNs, stopNs: startNs + durationNs };
   };
 
   const changed = withScript(run, {
@@ -191,10 +192,13 @@ function generateLoad(run: ScriptedRun, random: SeekableRandom, fromNs: number, 
   const { nodes, concurrency } = run;
   const meanGapNs = 1e9 / ratePerSecond;
   const operations: ScriptedOperation[] = [];
-  for (let atNs = fromNs; atNs < endNs; atNs += random.integer(1, Math.ceil(2 * meanGapNs))) {
-    const client = random.integer(0, Math.max(clientsPerNode * nodes.length, concurrency) - 1);
-    const node = nodes[client % nodes.length] ?? '';
+  const clientCount = Math.max(clientsPerNode * nodes.length, concurrency);
+  let atNs = fromNs;
+  while (atNs < endNs) {
+    const client = random.integer(0, clientCount - 1);
+    const node = nodes[client % nodes.length]!;
     operations.push({ atNs, client, node, isReadOnly: false, random: random.fork(`${atNs}`).getState() });
+    atNs += random.integer(1, Math.ceil(2 * meanGapNs));
   }
   return operations;
 }

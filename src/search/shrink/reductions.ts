@@ -46,13 +46,12 @@ export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
 
   const timeLimitMs = Math.min(run.timeLimitMs, Math.ceil(detectedMs) + 1);
   const isBefore = (atNs: number): boolean => atNs <= timeLimitMs * 1e6;
-  const truncatedRun = {
+  const kept = {
     faults: faults.filter(({ startNs }) => isBefore(startNs)),
     operations: operations.filter(({ atNs }) => isBefore(atNs)),
   };
-  const isUnchanged =
-    truncatedRun.faults.length === faults.length && truncatedRun.operations.length === operations.length;
-  return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, truncatedRun), timeLimitMs };
+  const isUnchanged = kept.faults.length === faults.length && kept.operations.length === operations.length;
+  return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, kept), timeLimitMs };
 }
 
 /**
@@ -84,7 +83,9 @@ export function focusedRuns(run: ScriptedRun, timesNs: readonly number[]): reado
   const faults = run.script.faults.filter(({ stopNs }) => stopNs >= Math.min(...timesNs));
   const candidates = run.script.operations.filter(({ isReadOnly }) => !isReadOnly);
   const suspects = candidates.filter(({ atNs }) => timesNs.includes(atNs));
-  const beforeFault = candidates.filter(({ atNs }) => atNs < (faults[0]?.startNs ?? 0)).slice(-maxFocusedOperations);
+  const [firstFault] = faults;
+  const earlier = firstFault === undefined ? [] : candidates.filter(({ atNs }) => atNs < firstFault.startNs);
+  const beforeFault = earlier.slice(-maxFocusedOperations);
   return [suspects, beforeFault]
     .filter((operations) => operations.length > 0)
     .map((operations) => withScript(run, { faults, operations, ending: { kind: 'reads', readIndexes: null } }));
@@ -131,6 +132,7 @@ export function withFewerNodes(run: ScriptedRun): readonly ScriptedRun[] {
 export function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
   // Nodes are numbered without gaps: if n2 and n4 remain, they become n1 and n2.
   const nodes = nodeNames(remaining.length);
+  // The name of a removed node maps to null.
   const names = new Map(run.nodes.map((node) => [node, nodes[remaining.indexOf(node)] ?? null]));
 
   const faults = run.script.faults
@@ -165,7 +167,10 @@ export function renameFaultNodes(fault: PlannedFault, names: ReadonlyMap<string,
  * Renames the nodes in a JSON value. Names that map to null are removed from arrays and objects.
  */
 function renameNodes(value: unknown, names: ReadonlyMap<string, string | null>): unknown {
-  const nameOf = (name: string): string | null => names.get(name) ?? (names.has(name) ? null : name);
+  const nameOf = (text: string): string | null => {
+    const renamed = names.get(text);
+    return renamed === undefined ? text : renamed;
+  };
   if (typeof value === 'string') {
     return nameOf(value);
   }
@@ -216,7 +221,8 @@ function smallerTargets(target: Target): readonly Target[] {
  */
 function removeTargetNode(target: Target, nodeCount: number, index: number): Target {
   const fields = Object.entries(target).map(([name, field]) => {
-    return [name, Array.isArray(field) && field.length === nodeCount ? field.toSpliced(index, 1) : field] as const;
+    const isPerNode = Array.isArray(field) && field.length === nodeCount;
+    return [name, isPerNode ? field.toSpliced(index, 1) : field] as const;
   });
   return Object.fromEntries(fields) as Target;
 }
@@ -248,7 +254,7 @@ function idleIntervals({
   const faultTimesNs = script.faults.flatMap(({ startNs, stopNs }) => [startNs, stopNs]);
   const timesMs = [...faultTimesNs, ...script.operations.map(({ atNs }) => atNs)].map((atNs) => atNs / 1e6);
   const sorted = [0, ...timesMs.filter((atMs) => atMs < timeLimitMs), timeLimitMs].sort((a, b) => a - b);
-  return sorted.slice(1).map((toMs, index) => ({ fromMs: sorted[index] ?? 0, toMs }));
+  return sorted.slice(1).map((toMs, index) => ({ fromMs: sorted[index]!, toMs }));
 }
 
 /** Shorter idle periods are not worth removing. */

@@ -83,6 +83,12 @@ type Reduction = (run: ScriptedRun) => readonly ScriptedRun[];
 
 type FailingTrial = Trial & { readonly detectedMs: number };
 
+/** A candidate with the seed under which it failed. */
+interface Reproduction {
+  readonly run: ScriptedRun;
+  readonly trial: FailingTrial;
+}
+
 function isFailing(trial: Trial | null): trial is FailingTrial {
   return trial !== null && trial.detectedMs !== null;
 }
@@ -111,6 +117,8 @@ const programCostFactor = 10;
 /** The bounds on the number of seeds with which a candidate is tried, whatever the budget. */
 const minSeeds = 3;
 const maxSeeds = 200;
+/** A budget that pays for nothing, so that each candidate gets only `minSeeds`. */
+const minimalBudget = 0;
 /**
  * How often the suspected operations get `minSeeds` new seeds. A fault that resets a fifth of the
  * responses misses them in most runs.
@@ -204,14 +212,14 @@ class Shrinker {
     this.#smallest = before;
     for (const { run } of this.#accepted.toReversed()) {
       const trial = await this.#runTrial(run);
-      if (!isFailing(trial)) {
-        continue;
+      if (isFailing(trial)) {
+        this.#smallest = { run, size: trial.size };
+        break;
       }
-      this.#smallest = { run, size: trial.size };
-      break;
     }
 
-    if (this.#smallest?.run === last?.run) {
+    const isLastConfirmed = this.#smallest?.run === last?.run;
+    if (isLastConfirmed) {
       this.#skipConfirmation = true;
     } else {
       await reduce();
@@ -223,13 +231,13 @@ class Shrinker {
    * only a few dozen runs in the whole budget, which is too few for a blind search.
    */
   async #trySuspects(): Promise<boolean> {
-    const { withoutEmptyCalls: run, suspectTimesNs = [], pool } = this.#request;
-    if (suspectTimesNs.length === 0 || pool.code.system.definition.program === undefined) {
+    const { withoutEmptyCalls: run, suspectTimesNs = [] } = this.#request;
+    if (suspectTimesNs.length === 0 || !this.#isProgram()) {
       return false;
     }
     const candidates = focusedRuns(run, suspectTimesNs);
     for (let round = 0; round < suspectRounds; round++) {
-      if (await this.#tryCandidates(candidates, { budget: 0, round })) {
+      if (await this.#tryCandidates(candidates, { budget: minimalBudget, round })) {
         return true;
       }
     }
@@ -264,15 +272,12 @@ class Shrinker {
     // anomalies appear only with a longer ending. For example, a write counts as lost only if no
     // later read returns it.
     const isReproduced =
-      (await this.#tryCandidates(truncated, { budget: 0 })) ||
-      (await this.#tryCandidates(cutOffRuns, { budget: 0 })) ||
-      (await this.#tryCandidates(healed, { budget: 0 }));
+      (await this.#tryCandidates(truncated, { budget: minimalBudget })) ||
+      (await this.#tryCandidates(cutOffRuns, { budget: minimalBudget })) ||
+      (await this.#tryCandidates(healed, { budget: minimalBudget }));
 
     if (isReproduced) {
-      await this.#tryTails(
-        this.#candidates((smallest) => [smallest]),
-        initialBudgets.slice(0, 1),
-      );
+      await this.#tryTails([this.#smallest!.run], initialBudgets.slice(0, 1));
     } else {
       await this.#tryTails(isDetectedEarly ? truncated : healed, initialBudgets);
     }
@@ -368,13 +373,16 @@ class Shrinker {
     budget = this.#budget,
   ): Promise<void> {
     const length = (): number => (this.#smallest === null ? 0 : listOf(this.#smallest.run).length);
-    for (let chunkSize = length(); chunkSize >= 1; chunkSize = Math.min(Math.floor(chunkSize / 2), length())) {
+    let chunkSize = length();
+    while (chunkSize >= 1) {
       const withoutOneChunk: Reduction = (run) => {
         const list = listOf(run);
         const offsets = Array.from({ length: Math.ceil(list.length / chunkSize) }, (_, index) => index * chunkSize);
         return offsets.map((offset) => withList(run, list.toSpliced(offset, chunkSize)));
       };
       await this.#reduceRepeatedly(withoutOneChunk, budget);
+      // The list may by now be shorter than half a chunk.
+      chunkSize = Math.min(Math.floor(chunkSize / 2), length());
     }
   }
 
@@ -399,8 +407,8 @@ class Shrinker {
    * the failure becomes the smallest run found so far. Resolves to false if none does.
    */
   async #tryCandidates(runs: readonly ScriptedRun[], { budget = this.#budget, round = 0 } = {}): Promise<boolean> {
-    const unit = this.#request.pool.code.system.definition.program === undefined ? 1 : programCostFactor;
-    const cost = unit * runs.reduce((sum, run) => sum + simulationCost(run), 0);
+    const costFactor = this.#isProgram() ? programCostFactor : 1;
+    const cost = costFactor * runs.reduce((sum, run) => sum + simulationCost(run), 0);
     const seeds = Math.max(minSeeds, Math.min(maxSeeds, Math.floor(budget / cost)));
 
     // Every run gets its first seed before any gets its second. Each round has seeds of its own.
@@ -424,17 +432,19 @@ class Shrinker {
    */
   async #firstFailing(
     candidates: readonly { readonly run: ScriptedRun; readonly seed: number }[],
-  ): Promise<{ readonly run: ScriptedRun; readonly trial: FailingTrial } | null> {
+  ): Promise<Reproduction | null> {
     const hashes = new Map<ScriptedRun, string>();
     let next = 0;
-    const failing: { readonly run: ScriptedRun; readonly trial: FailingTrial }[] = [];
+    // Sparse: a reproduction is stored at the index of its candidate.
+    const failing: Reproduction[] = [];
 
     const runWorker = async (): Promise<void> => {
       while (failing.length === 0 && next < candidates.length && !this.#shouldStop()) {
         const index = next++;
         const { run: unseeded, seed } = candidates[index]!;
-        const name = `${getOrCreate(hashes, unseeded, () => hashOf(unseeded))} ${seed}`;
-        if (this.#passedRuns.has(name)) {
+        const hash = getOrCreate(hashes, unseeded, () => hashOf(unseeded));
+        const key = `${hash} ${seed}`;
+        if (this.#passedRuns.has(key)) {
           continue;
         }
         const run = { ...unseeded, seed };
@@ -442,7 +452,7 @@ class Shrinker {
         if (isFailing(trial)) {
           failing[index] = { run, trial };
         } else {
-          this.#passedRuns.add(name);
+          this.#passedRuns.add(key);
         }
       }
     };
@@ -460,6 +470,11 @@ class Shrinker {
     const { failure, pool } = this.#request;
     this.#attempts++;
     return runTrialIn(pool, { options: run, failure, skipConfirmation: this.#skipConfirmation }).catch(() => null);
+  }
+
+  /** Whether the system is an ordinary Node.js program, which is expensive to simulate. */
+  #isProgram(): boolean {
+    return this.#request.pool.code.system.definition.program !== undefined;
   }
 
   #shouldStop(): boolean {

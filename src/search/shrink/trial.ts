@@ -108,10 +108,11 @@ export function detectionTimeMs(failure: string, results: Results, history: read
     return null;
   }
   const witnesses = new Set(anomaly.operations);
-  const times = pairOperations(history)
-    .filter(({ invocation, completion }) => witnesses.has(invocation.index) || witnesses.has(completion?.index ?? -1))
+  const isWitness = (operation: Operation | null) => operation !== null && witnesses.has(operation.index);
+  const timesNs = pairOperations(history)
+    .filter(({ invocation, completion }) => isWitness(invocation) || isWitness(completion))
     .map(({ invocation, completion }) => (completion ?? invocation).time ?? 0);
-  return Math.max(0, ...times) / 1e6;
+  return Math.max(0, ...timesNs) / 1e6;
 }
 
 export function sizeOf(
@@ -119,10 +120,10 @@ export function sizeOf(
   { faults }: Results,
   history: readonly Operation[],
 ): RunSize {
-  const recoveryStart = history.find((operation) => isEventStart(operation, 'recovery'))?.index;
-  const recoveryEnd = eventsOf(history, 'recovery')[0]?.index;
-  const isDuringRecovery = ({ index }: Operation): boolean =>
-    index > (recoveryStart ?? history.length) && index < (recoveryEnd ?? history.length);
+  // If the recovery never started or never ended, that index lies beyond the history.
+  const startIndex = history.find((operation) => isEventStart(operation, 'recovery'))?.index ?? history.length;
+  const endIndex = eventsOf(history, 'recovery')[0]?.index ?? history.length;
+  const isDuringRecovery = ({ index }: Operation): boolean => index > startIndex && index < endIndex;
   const all = clientPairs(history).map(({ invocation }) => invocation);
   const operations = all.filter((operation) => !isDuringRecovery(operation));
 

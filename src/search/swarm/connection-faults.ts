@@ -43,6 +43,7 @@ export const dependencyTurns: readonly Turn[] = [
   'silent',
 ];
 
+/** A system with stubs gets two more turns, in which they respond with errors. */
 const stubTurns = dependencyTurns.toSpliced(3, 0, 'http-errors').toSpliced(10, 0, 'http-errors');
 
 /**
@@ -75,6 +76,8 @@ export function drawConnectionRun(
   if (request.nemeses !== undefined || system.tuning?.swarm !== undefined || !(hasDependencies || hasPeers)) {
     return null;
   }
+
+  // A round is one pass through the turns. Later rounds vary the strength and the target.
   const turnsWithoutStubs = hasDependencies ? dependencyTurns : peerTurns;
   const turns = stubsOf(system).length > 0 ? stubTurns : turnsWithoutStubs;
   const turn = cycle(turns, seed);
@@ -104,10 +107,13 @@ function drawResets(
   }
   const dependencies = [...dependenciesOf(config.system)];
   const hasCommits = dependencies.some(([, { acknowledgesCommit }]) => acknowledgesCommit !== undefined);
+
+  // A turn that names a possible reset gets that one. `mixed-resets` gets two, and others get all.
   const possible = resetFaults.filter((fault) => fault !== 'drop-commits' || hasCommits);
   const own = possible.filter((fault) => fault === turn);
   // Several kinds at once also break the reconnection that follows a reset.
   const faults = own.length > 0 ? own : random.shuffle(possible).slice(0, turn === 'mixed-resets' ? 2 : undefined);
+
   const names = dependencies.map(([name]) => name);
   // A fault on one of several dependencies lets requests get as far as that one.
   const nodes =
@@ -115,6 +121,7 @@ function drawResets(
   const options = {
     ...(names.length === 0 ? { target: 'all' } : { nodes }),
     percent: Math.ceil(cycle(resetPercents, round) / faults.length),
+    // In seconds: a period is 40% of the run, and a fault lasts for 25% of the run.
     every: timeLimitMs / 2500,
     for: timeLimitMs / 4000,
   };
@@ -137,11 +144,13 @@ function drawHttpErrors(random: Random, config: SystemConfig, timeLimitMs = 15_0
   return { nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
 }
 
+/** One long outage of the dependency whose round it is. Without any, a node is isolated instead. */
 function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig): ConnectionRun | null {
   const dependencies = [...dependenciesOf(config.system)];
   const [nodes, dependency] = dependencies.length === 0 ? [] : cycle(dependencies, round);
   const stop = turn === 'refusing' ? 'kill' : 'pause';
   const canStop = dependency !== undefined && survives(dependency, stop) && tolerates(config, stop);
+
   const forS = cycle(outagesS, round);
   const atS = forS / 4;
   const options = { ...(nodes === undefined ? { shape: 'isolate-one' } : { nodes }), at: atS, for: forS };
@@ -151,6 +160,7 @@ function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig
     turn === 'refusing'
       ? nemesisSpec('network', { fault: 'reset-handshakes', percent: 100, ...options })
       : nemesisSpec('partition', options);
+  // If the process may be stopped, that causes every refusing outage and every third silent one.
   const spec = canStop && (turn === 'refusing' || round % 3 === 2) ? nemesisSpec(stop, options) : onLinks;
   if (!tolerates(config, spec.name)) {
     return null;

@@ -49,6 +49,8 @@ export function drawSpec(
   const random = seededRandom(optionSeeds.others).fork('swarm');
   const faultRandom = seededRandom(optionSeeds.faults).fork('swarm');
   const userRequest = withBugFaults(request, faultRandom.fork('bug'));
+
+  // The cluster comes first, because its size and timeouts decide which faults are possible.
   const { bug } = systemOverrides(userRequest);
   const system = userRequest.system.definition;
   const { swarm, timing } = system.tuning ?? {};
@@ -59,6 +61,7 @@ export function drawSpec(
   };
   const config = { system, nodeCount, options: resolveSystemOptions(userRequest.system, timingOptions) };
 
+  // The faults, with the rate and duration that suit them.
   const scenario = chooseScenario(userRequest, config, optionSeeds.faults);
   const rates = system.program === undefined ? ratesPerS : programRatesPerS;
   const drawnRate = scenario.rate ?? random.fork('rate').pick(rates);
@@ -66,6 +69,7 @@ export function drawSpec(
   const timeLimitMs = userRequest.timeLimitMs ?? scenario.timeLimitMs?.(drawnRate) ?? plainOptions.timeLimitMs.default;
   const nemeses = scenario.nemeses(timeLimitMs);
 
+  // The latencies, the workload, and the system's remaining options.
   const {
     link = drawLinkLatencyUs(random.fork('link latency'), timing?.(config.options).electionTimeoutMs[0]),
     sync = random.fork('sync latency').pick(syncLatenciesUs),
@@ -77,9 +81,12 @@ export function drawSpec(
     workload: workload.name,
     nemeses,
     operations: (drawnRate * timeLimitMs) / 1000,
+    // An operation takes up to one round trip and one disk sync.
     inFlight: (rate * (2 * link[1] + sync[1])) / 1e6,
   });
   const perNode = random.fork('concurrency').pick(ordersMessages(workload.name) ? [1, 2, 4, 20] : [1, 2, 4]);
+
+  // The user's options override the fields before them. The later fields already respect them.
   const spec = resolveSpec(
     {
       workload: { module: null, definition: workload, options: {} },
@@ -95,6 +102,8 @@ export function drawSpec(
     },
     seed,
   );
+
+  // A fault that the system claims to survive must not be skipped silently.
   const unsupported = system.survives?.filter(
     (fault) => getNemesisKind(parseNemesis(fault).name).randomOptions === undefined,
   );
@@ -300,6 +309,8 @@ function drawNemeses(
   // A system that does not state its timeouts may take a second or more to elect a leader. Under
   // frequent faults it would never serve clients.
   const periodsMs = hasElections && !toleratesNoFailure ? [600, 1200, 2000, 5000] : [2000, 5000];
+
+  // One candidate, with options, for each kind of nemesis that this cluster can take.
   const allowed = swarmFaults(config);
   const feasible = nemesisKinds.flatMap((kind) => {
     const tolerated = allowed.filter(({ name }) => name === kind.name);
@@ -313,10 +324,14 @@ function drawNemeses(
       Object.keys(options).length > 0 ? options : kind.randomOptions(random.fork(kind.name), machineCount),
     );
   });
+
+  // Keep each candidate with a chance of a third, and at least one.
   const chosen = feasible.filter(() => !isSingleFault && random.integer(1, 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) {
     chosen.push(random.pick(feasible));
   }
+
+  // Give each a schedule, in which a fault lasts for a random percentage of the period.
   const specs = (toleratesNoFailure ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
     if (hasSchedule(spec)) {
       return spec;
@@ -349,6 +364,9 @@ function drawTargetedNemeses(
   const supportsStepTriggers = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
     (part) => part !== undefined,
   );
+
+  // Rolls 1 to 4 attack new leaders. With step triggers, 5 to 7 strike at a step, 8 cuts the power
+  // during a write, and 9 makes planned changes. All other rolls keep the random nemeses.
   if (!canTargetLeader || diceRoll > (supportsStepTriggers ? 9 : 4)) {
     return specs;
   }
@@ -362,6 +380,7 @@ function drawTargetedNemeses(
   if (diceRoll > 4) {
     return drawStepNemeses(random, specs);
   }
+
   const leaderNemeses = nemesisKinds.filter(({ leaderOptions }) => leaderOptions !== undefined);
   const { name, leaderOptions } = random.integer(1, 2) === 1 ? partition : random.pick(leaderNemeses);
   const spec = nemesisSpec(name, { ...leaderOptions, every: 'election' });
@@ -404,6 +423,8 @@ function drawStepNemeses(random: Random, specs: readonly NemesisSpec[]): readonl
   const target = random.integer(1, 3) === 1 ? 'leader' : 'one';
   const targetOptions = kind === partition ? { shape: `isolate-${target}` } : { target };
   const spec = nemesisSpec(kind.name, { ...targetOptions, every: step, for: random.pick([0.05, 0.2, 1]) });
+
+  // The nemesis that provokes the step, or null for none.
   const cause = {
     candidacy: random.integer(1, 2) === 1 ? null : nemesisSpec(transfer.name, { hops: 3, every: 1.2, for: 0.6 }),
     snapshot: null,
