@@ -81,7 +81,11 @@ async function executeInSubprocess<Task, Event>(
   context: TaskContext<Event>,
 ): Promise<unknown> {
   const { Subprocess } = await import('../base/subprocess/subprocess.ts');
-  const subprocess = new Subprocess({ execArgv: [] });
+  // Only flags that tune V8 are passed on. Others may load the test runner's hooks or a debugger.
+  const execArgv = process.execArgv.filter((flag) =>
+    /^--(interrupt-budget=|max-semi-space-size=|single-threaded-gc)/.test(flag),
+  );
+  const subprocess = new Subprocess({ execArgv });
   if (!call.stopsGracefully) {
     context.interrupt.onRequest(() => subprocess.child.kill('SIGKILL'));
   }

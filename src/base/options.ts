@@ -91,8 +91,8 @@ export function parseOptions<Table extends OptionTable>(table: Table, input: Inp
 
 /** Parses one option. Throws a UsageError that names `flag` if the input is invalid. */
 export function parseOption<Input, Value>(flag: string, type: OptionType<Input, Value>, input: unknown): Value {
-  const parse = v.transform((rawValue: Input) => type.parse(rawValue, flag) as Value);
-  const result = v.safeParse(v.pipe(type.input, parse, type.value), input);
+  const given = v.safeParse(type.input, input);
+  const result = given.success ? v.safeParse(type.value, type.parse(given.output, flag)) : given;
   if (result.success) {
     return result.output;
   }

@@ -56,6 +56,13 @@ export type RaftSettings = Pick<
   'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits'
 >;
 
+// Built once, because a swarm parses the options many times for each run that it draws.
+const snapshotEveryType = integerType(1, 1e9);
+const heartbeatType = durationType(1);
+const clockDriftType = numberType(0, 1);
+const applicationType = choiceType(applications);
+const paddingType = integerType(0, maxPaddingBytes);
+
 /** Parses the node's options. Throws a UsageError if one is invalid. */
 export function raftSettings(options: SystemOptions): RaftSettings {
   const rawValue = (name: keyof typeof raftOptions): string => options[name] ?? raftOptions[name].default;
@@ -63,16 +70,16 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     parseOption(`--option ${name}`, type, rawValue(name));
 
   const hasLeases = rawValue('lease-clock-drift') !== 'none';
-  const snapshotEvery = rawValue('snapshot-every') === 'never' ? null : parse('snapshot-every', integerType(1, 1e9));
+  const snapshotEvery = rawValue('snapshot-every') === 'never' ? null : parse('snapshot-every', snapshotEveryType);
   return {
     bug: rawValue('bug') === 'none' ? null : rawValue('bug'),
     timing: {
       electionTimeoutMs: parse('election-timeout', durationRangeType),
-      heartbeatIntervalMs: parse('heartbeat', durationType(1)),
-      leaseClockDrift: hasLeases ? parse('lease-clock-drift', numberType(0, 1)) : undefined,
+      heartbeatIntervalMs: parse('heartbeat', heartbeatType),
+      leaseClockDrift: hasLeases ? parse('lease-clock-drift', clockDriftType) : undefined,
     },
-    application: parse('application', choiceType(applications)),
-    paddingBytes: parse('padding', integerType(0, maxPaddingBytes)),
+    application: parse('application', applicationType),
+    paddingBytes: parse('padding', paddingType),
     // Some entries are kept, so that a follower that is slightly behind can catch up without the
     // snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },

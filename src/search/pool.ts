@@ -46,7 +46,7 @@ const execArgv = [
   // Node.js 20 spends a third of a short swarm in the optimizing compiler, so it must wait for
   // hotter code. Later versions refuse this flag.
   ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
-  ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag)),
+  ...process.execArgv.filter((flag) => /^--(max|cpu-prof|single-threaded-gc)/.test(flag)),
 ];
 
 /**

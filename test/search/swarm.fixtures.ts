@@ -1,8 +1,21 @@
 import { Interrupt } from '../../src/base/interrupt.ts';
-import { withPool } from '../../src/search/pool.ts';
+import { SimulationPool, withPool } from '../../src/search/pool.ts';
 import { swarm } from '../../src/search/swarm/swarm.ts';
 import type { SwarmRun } from '../../src/search/swarm/worker.ts';
 import { requestOf } from '../support/spec.ts';
+
+const runRequest = requestOf({ backend: 'sim' });
+
+interface Options {
+  readonly firstSeed?: number;
+  readonly runTimeoutMs?: number;
+  /** Saves starting processes. Not for tests that depend on the fake worker's count of its runs. */
+  readonly sharedPool?: SimulationPool;
+}
+
+export function createPool(): SimulationPool {
+  return new SimulationPool(runRequest, Number.POSITIVE_INFINITY);
+}
 
 /**
  * Runs a swarm with the fake worker, starting at seed 1. Returns the runs by seed (`runs`) and in
@@ -11,12 +24,11 @@ import { requestOf } from '../support/spec.ts';
 export async function runsOf(
   count: number,
   keepGoing: boolean,
-  { firstSeed = 1, ...limit }: { readonly firstSeed?: number; readonly runTimeoutMs?: number } = {},
+  { firstSeed = 1, sharedPool, ...limit }: Options = {},
 ): Promise<{ runs: readonly SwarmRun[]; ended: readonly SwarmRun[]; verified: number }> {
   const runs: SwarmRun[] = [];
   let verified = 0;
-  const runRequest = requestOf({ backend: 'sim' });
-  await withPool(runRequest, (pool) =>
+  const runIn = (pool: SimulationPool) =>
     swarm({
       runRequest,
       pool,
@@ -30,7 +42,7 @@ export async function runsOf(
         verified++;
       },
       worker: new URL('./swarm-worker.mjs', import.meta.url),
-    }),
-  );
+    });
+  await (sharedPool === undefined ? withPool(runRequest, runIn) : runIn(sharedPool));
   return { runs: runs.toSorted((a, b) => a.options.seed - b.options.seed), ended: runs, verified };
 }

@@ -1,10 +1,13 @@
-import { describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import type { SwarmRun } from '../../src/search/swarm/worker.ts';
-import { runsOf } from './swarm.fixtures.ts';
+import { createPool, runsOf } from './swarm.fixtures.ts';
 
 describe('a swarm', () => {
+  const sharedPool = createPool();
+  afterAll(() => sharedPool.close());
+
   it('only fails the run whose process dies', async () => {
-    const { runs, verified } = await runsOf(12, true);
+    const { runs, verified } = await runsOf(12, true, { sharedPool });
     expect(runs.map(({ options }) => options.seed)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
     expect(runs.filter(({ valid }) => valid === null).map(({ options }) => options.seed)).toEqual([5]);
     expect(runs.filter(({ valid }) => valid === false).map(({ options }) => options.seed)).toEqual([9]);
@@ -18,14 +21,14 @@ describe('a swarm', () => {
   });
 
   it('executes the cheapest runs first', async () => {
-    const { ended } = await runsOf(50, true, { firstSeed: 100 });
+    const { ended } = await runsOf(50, true, { firstSeed: 100, sharedPool });
     const operations = ended.map(({ options }) => (options.rate * options.timeLimitMs) / 1000);
     const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
     expect(2 * sum(operations.slice(0, 25))).toBeLessThan(sum(operations.slice(25)));
   });
 
   it('fails a run whose rerun differs', async () => {
-    const { runs } = await runsOf(51, true);
+    const { runs } = await runsOf(51, true, { sharedPool });
     expect(runs[50]?.valid).toBe(null);
     expect(runs[50]?.summary).toMatch(
       /^nondeterministic run: .* first differ at operation 1: {"f":"read","value":"51 /,
@@ -46,7 +49,7 @@ describe('a swarm', () => {
   });
 
   it('gives every second run the options of one that reached a rare state', async () => {
-    const { runs } = await runsOf(400, true, { firstSeed: 100 });
+    const { runs } = await runsOf(400, true, { firstSeed: 100, sharedPool });
     // The fake worker reports a rare state for clusters of seven nodes, one of twelve possible
     // sizes.
     const isLargeCluster = ({ options }: SwarmRun): boolean => options.nodes.length === 7;
@@ -54,7 +57,7 @@ describe('a swarm', () => {
     const later = runs.slice(200);
     expect(later.filter(isLargeCluster).length).toBeGreaterThan(later.length / 3);
     expect(later.filter(isLargeCluster).length).toBeLessThan((2 * later.length) / 3);
-    const { runs: reruns } = await runsOf(400, true, { firstSeed: 100 });
+    const { runs: reruns } = await runsOf(400, true, { firstSeed: 100, sharedPool });
     expect(reruns.map(({ options }) => options.nodes.length)).toEqual(runs.map(({ options }) => options.nodes.length));
   });
 

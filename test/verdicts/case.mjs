@@ -47,7 +47,7 @@ export function runCommand({ command, packages }, seed, runsDir) {
 
   const args = ['dist/cli/main.js', ...command.split(' ').slice(1), '--seed', seed, '--json', '--runs-dir', runsDir];
   const options = { cwd: root, encoding: 'utf8', maxBuffer: 2 ** 28 };
-  const { status, stdout, stderr } = spawnSync(process.execPath, args, options);
+  const { status, stdout, stderr } = spawnSync(process.execPath, [...process.execArgv, ...args], options);
   const valid = verdictByExitStatus[status];
   const result = valid === undefined || stdout === '' ? undefined : JSON.parse(stdout);
   if (result === undefined || result.error || result.failed > 0) {

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
+import { v8Flags } from '../support/v8-flags.ts';
 
 /** Writes a suite into a folder that lasts as long as the test, and returns the folder. */
 export function writeSuite(source: string): string {
@@ -19,5 +20,8 @@ export default new FoundSuite({ resultsFolder: import.meta.dirname, docsFolder: 
 
 export function runSuite(folder: string, args: readonly string[] = [], env = process.env) {
   const runner = join(import.meta.dirname, 'run.mjs');
-  return spawnSync(process.execPath, [runner, folder, '--runs-dir', folder, ...args], { env, encoding: 'utf8' });
+  return spawnSync(process.execPath, [...v8Flags, runner, folder, '--runs-dir', folder, ...args], {
+    env,
+    encoding: 'utf8',
+  });
 }

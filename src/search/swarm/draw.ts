@@ -218,9 +218,10 @@ function mixedDurationMs(rate: number): number {
  */
 function drawNodeCount(random: Random, userRequest: RunRequest): number {
   const sizes = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
-  const feasible = sizes.filter((nodeCount) =>
+  const distinctFeasible = [...new Set(sizes)].filter((nodeCount) =>
     isFeasible({ ...userRequest, nodeCount, nemeses: userRequest.nemeses ?? [] }),
   );
+  const feasible = sizes.filter((nodeCount) => distinctFeasible.includes(nodeCount));
   return random.pick(feasible.length > 0 ? feasible : sizes);
 }
 
