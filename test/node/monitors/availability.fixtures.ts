@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { v8Flags } from '../support/v8-flags.ts';
+import { v8Flags } from '../../support/v8-flags.ts';
 
 interface Mutation {
   readonly name: string;
