@@ -22,6 +22,7 @@ describe('a history that cannot be replayed', () => {
     ['thin-air-read', early + call(1, 'read', '7') + call(2, 'read', 'nil'), []],
     ['nonlinearizable', early + call(2, 'cas', '[1 2]', 'fail'), ['--failed-cas', 'value-differed']],
     ['stale-read', early, ['--nil-read', 'absent']],
+    ['duplicated', call(0, 'generate', '1') + call(1, 'generate', '2') + call(2, 'generate', '1'), []],
     // In every format, a key-value get that returns nil means that the key is absent.
     ['stale-read', call(0, 'put', '["x" 1]') + call(1, 'get', '["x" nil]') + call(1, 'get', '["y" nil]'), []],
   ])('is printed with a command that shows the same %s', async (kind, text, args) => {

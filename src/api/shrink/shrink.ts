@@ -73,6 +73,11 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const inherited = { ...defaultsUnlikeJsonl(format), ...checkSettings };
   const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
+    // Only linearizability has options that depend on the format. Other checkers refuse them.
+    if (shrunk.results.checkers['linearizability'] === undefined) {
+      return checkCommandOf(output, checkSettings);
+    }
+
     const semantics = semanticsOf({ ...request, format });
     const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
     // Pass on the original format's options only if the summary stays the same with them, because
