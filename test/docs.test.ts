@@ -55,7 +55,7 @@ const raftErrors = [
 /** The lists that the docs and the code share: the names on the page, and those in the code. */
 const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, readonly string[]]>>>> = {
   'ARCHITECTURE.md': {
-    'source folders': [(page) => captured(page, /^src\/(\w+)\/ /gm), foldersIn('src')],
+    'source folders': [(page) => captured(page, /^src\/([\w-]+)\/ /gm), foldersIn('src')],
     dependencies: [table('| dependency |'), Object.keys(manifest.dependencies)],
     'development dependencies': [table('| for development |'), Object.keys(manifest.devDependencies)],
   },

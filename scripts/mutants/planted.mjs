@@ -23,7 +23,7 @@ export function plant({ name, also, ...change }, folder) {
 }
 
 /** Replaces a string in a file. It must occur once, or `occurrences` times. */
-export function edit(path, { from, to, occurrences = 1 }) {
+function edit(path, { from, to, occurrences = 1 }) {
   const parts = readFileSync(path, 'utf8').split(from);
   if (parts.length !== occurrences + 1) {
     throw new Error(`${path} has its text ${parts.length - 1} times: ${from}`);

@@ -18,7 +18,10 @@ function filesIn(folder: string, extension: string): string[] {
 }
 
 it.skipIf(!needsProgram('perlcritic', '--version'))("the agent's Perl passes Perl::Critic", () => {
-  expect(run('perlcritic', '--profile', 'node-image/.perlcriticrc', '--quiet', 'node-image')).toEqual({ status: 0, output: '' });
+  expect(run('perlcritic', '--profile', 'node-image/.perlcriticrc', '--quiet', 'node-image')).toEqual({
+    status: 0,
+    output: '',
+  });
 });
 
 // The modules read /proc and make Linux system calls.

@@ -134,7 +134,7 @@ it('reports missing fields in a dependency definition', async () => {
   expect(complete('docker')).toThrow('shop cannot run in Docker: its dependency db has no `image`');
   const wrong = { db: { image: 'db' }, mail: { port: 25, ports: 1 } };
   expect(() => defineSystem({ ...definition, dependencies: wrong })).toThrow(
-    /unknown field dependencies.mail.ports; did you mean dependencies.mail.port\?; dependencies.db.port is missing/,
+    /unknown field dependencies.mail.ports; did you mean dependencies.mail.port\?;.* dependencies.db.port is missing/,
   );
 });
 

@@ -64,7 +64,8 @@ describe('a clock fault', () => {
           const { effective: atInjection } = await fault.inject('fault');
           await sleep(cluster.clock, 5000);
           const { effective: atHeal } = await fault.heal('fault');
-          outcomes.push(atInjection ? 'at injection' : atHeal ? 'at heal' : 'never');
+          const later = atHeal ? 'at heal' : 'never';
+          outcomes.push(atInjection ? 'at injection' : later);
         }
         expect(new Set(outcomes)).toEqual(new Set(['at injection', 'at heal']));
       },

@@ -149,7 +149,8 @@ describe('the boot record', () => {
         cutsTried += 1;
         const left = new Directory(fastClock, new PlainDisk(cut.files), 'data');
         const found = await recordBoot(left, owner, others, seededRandom(1));
-        const starts = at === moments.length - 1 ? [2] : at >= firstStart - 1 ? [1, 2] : [0, 1];
+        const whileStarting = at >= firstStart - 1 ? [1, 2] : [0, 1];
+        const starts = at === moments.length - 1 ? [2] : whileStarting;
         expect(starts, cut.kept).toContain(found.count - 1);
         expect(found.initialMembers, cut.kept).toEqual(found.count === 1 ? others : initialMembers);
       }

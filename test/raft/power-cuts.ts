@@ -69,7 +69,7 @@ export class PowerCuts {
     }
     for (let drawn = 0; drawn < drawnSubsets; drawn++) {
       // Nothing and everything first, then from few to many.
-      const percent = drawn === 0 ? 0 : drawn === 1 ? 100 : random.integer(1, 99);
+      const percent = [0, 100][drawn] ?? random.integer(1, 99);
       const retained = parts.map(() => random.integer(1, 100) <= percent);
       yield this.#cut(parts, (at) => retained[at] === true);
     }

@@ -35,8 +35,9 @@ function render(): string {
   } as const;
   const filler = Array.from({ length: 50 }, (_, at) => step(8 + at / 100, `before ${at}`));
   const steps = [step(7, hostile, request), ...filler, cause, step(9, 'at the same time'), step(9.5, 'the read')];
+  const kinds: Record<number, 'crash' | 'start'> = { 40: 'crash', 300: 'start' };
   const wholeRun = Array.from({ length: 400 }, (_, at) => {
-    const kind = at === 40 ? 'crash' : at === 300 ? 'start' : 'event';
+    const kind = kinds[at] ?? 'event';
     return [step(at / 20, `step ${at}`, { kind }), step(at / 20 + 0.01, `heartbeat ${at}`, { priority: 6 })];
   });
   const run = lostRun();

@@ -236,12 +236,8 @@ function history(random: Random, perSecond: number, durationS: number): Operatio
     const value = isRead ? { node, boot: 1, from: position, messages } : { message, position };
     const end = time + latencyNs;
     const error = code === null ? {} : { error: { code, message: `${node} said: ${code}` } };
-    const completion: NewOperation = {
-      ...base,
-      type,
-      ...(type === 'ok' ? { value } : isRead ? {} : { value: message }),
-      ...error,
-    };
+    const argument = isRead ? {} : { value: message };
+    const completion: NewOperation = { ...base, type, ...(type === 'ok' ? { value } : argument), ...error };
     written.push({ time: end, operation: completion });
     slot.freeAt = end + 1;
     if (type === 'info') {

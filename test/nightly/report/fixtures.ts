@@ -183,10 +183,11 @@ export function pastNightlyRuns(nightly = failingNightly()): readonly PastNightl
     const startedAt = new Date(Date.UTC(2026, 10, 18 + at, 23)).toISOString();
     const failed = at >= 28 || at === 11 ? 1 + (at % 4) : 0;
     const inconclusive = at % 9 === 4 ? 6 : 0;
+    const withoutFailures = at === 13 ? 'unknown' : true;
     return {
       ...clean,
       ...{ id: startedAt.replaceAll(/[-:]/g, ''), startedAt, commit: commits[at < 28 ? 0 : 1] },
-      valid: failed > 0 ? false : at === 13 ? 'unknown' : true,
+      valid: failed > 0 ? false : withoutFailures,
       counts: { valid: 1500 + 7 * at - failed, invalid: failed, inconclusive },
       groups: failed > 0 && failure !== undefined ? [{ ...failure, failed }] : [],
       recoveryMs: at === 13 ? null : { median: 700 + 40 * ((at * 7) % 11), max: 2100 + 300 * ((at * 5) % 13) },
