@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
+import { CsvParser } from '../../src/history/formats/csv.ts';
 import { EdnHistoryParser, JsonHistoryParser } from '../../src/history/formats/edn-history.ts';
 import { formatEdn } from '../../src/history/formats/edn-writer.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
@@ -57,6 +58,24 @@ describe('unknown fields', () => {
     expect(() => readEdn(line)).toThrow(refusal);
     const words = Object.fromEntries(renaming.split(',').map((pair) => pair.split('=')));
     expect(() => parserOf([line], words).end()).not.toThrow();
+  });
+
+  it('inside a value are data, and an invalid verdict says how to rename them', () => {
+    const lines = [
+      { process: 0, f: 'write', value: { k: 'x', v: 1 }, start: 1, end: 2 },
+      { process: 0, f: 'write', value: { k: 'y', v: 2 }, start: 3, end: 4 },
+      { process: 0, f: 'read', value: { k: 'x', v: 1 }, start: 5, end: 6 },
+    ];
+    const check = (renaming = {}) => checkHistory(parserOf(lines, renaming).end().operations, { format: 'jsonl' });
+
+    expect(check()).toMatchObject({ valid: false, warnings: [expect.stringContaining('--rename')] });
+    expect(check({ 'value.k': 'key', 'value.v': 'value' }).valid).toBe(true);
+  });
+
+  it('can be dropped even if they are a column without a name', () => {
+    const parser = new CsvParser('history.csv', { renaming: new Map([['column1', '']]) });
+    parser.push(',process,f,value,start,end\n0,a,write,1,1,2\n');
+    expect(parser.end().operations).toHaveLength(2);
   });
 
   it('are named with their line, the known fields and --rename', () => {

@@ -1,5 +1,6 @@
 import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
+import { isRecord } from '../../base/value-checks.ts';
 import { analyzeHistory, analyzeStream } from '../../checker/analyze.ts';
 import { describeValueOrigin, dropPreexistingValues } from '../../checker/partial.ts';
 import type { Results } from '../../checker/verdict.ts';
@@ -59,7 +60,24 @@ function runChecker(history: Iterable<Operation>, request: CheckerOptions): Resu
   const options = needsModel ? { ...request, model: inferModel(operations).name } : request;
   rejectUnsupportedOptions(checker, options);
   const results = analyzeHistory(operations, { [checker.name]: checker.checker(options) });
-  return withOriginHint(results, request, operations);
+  const explained = withOriginHint(results, request, operations);
+  return checker === linearizability ? withNestedKeyWarning(explained, operations) : explained;
+}
+
+/**
+ * A value such as `{"k":"x","v":1}` may be a document, or may hide the key. Only the user knows,
+ * and in the second case the calls on all keys were checked as if they had one.
+ */
+function withNestedKeyWarning(results: Results, history: readonly Operation[]): Results {
+  const calls = history.filter(({ process }) => process !== 'nemesis');
+  const mayHideKeys = calls.every(({ key }) => key === undefined) && calls.some(({ value }) => isRecord(value));
+  if (results.valid !== false || !mayHideKeys) {
+    return results;
+  }
+
+  const warning =
+    'no operation has a key, and objects were compared as whole values; if they contain the key or the result, name its field, as in `--rename value.k=key,value.v=value`';
+  return { ...results, warnings: [...(results.warnings ?? []), warning] };
 }
 
 /**

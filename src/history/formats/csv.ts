@@ -26,7 +26,8 @@ export class CsvParser {
         // The first separator in the file is the header's.
         delimiter: /[,;\t]/.exec(String(this.#chunks[0]))?.[0] ?? ',',
         record_delimiter: ['\r\n', '\n'],
-        columns: (header: string[]) => header.map((name) => name.trim()),
+        // A column needs a name for `--rename` to drop it. The index of pandas has none.
+        columns: (header: string[]) => header.map((name, index) => name.trim() || `column${index + 1}`),
         skip_empty_lines: true,
         // Tables with tabs often have JSON in cells that are not quoted.
         relax_quotes: true,
