@@ -78,9 +78,7 @@ describe('unknown', () => {
   test('a fault is not said to be without effect if the run ended before it was healed', () => {
     const script = new NemesisScript();
     script.start('network-1', { effective: false }).success();
-    expect(extractFaults(script.history).map(describeEffect)).toEqual([
-      'the run ended before its effect could be measured',
-    ]);
+    expect(extractFaults(script.history).map(describeEffect)).toMatchSnapshot();
     expect(guardsOf(script)).toMatchObject({
       valid: 'unknown',
       reason: 'the run ended before any fault was seen to take effect: network (of network-1)',

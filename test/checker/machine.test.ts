@@ -35,9 +35,7 @@ describe('machine load', () => {
     const load = loadOf(measured(new NemesisScript(), 0, [idleLoad, starved, starved, idleLoad]));
     expect(load.stalledNs()).toBe(2e9);
     expect(load.stalledNs(1.5e9, 10e9)).toBe(1.5e9);
-    expect(load.describe()).toBe(
-      'The machine was too busy for 2 s of the run: timers were up to 2.3 s late (n2). Use fewer nodes.',
-    );
+    expect(load.describe()).toMatchSnapshot();
   });
 
   test.each<[string, Partial<MachineLoadValue>]>([

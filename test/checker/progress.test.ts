@@ -20,9 +20,7 @@ describe('no-progress', () => {
     const result = checkProgress(script.history);
     expect(result.valid).toBe(false);
     expect(result.anomalies).toMatchObject([{ kind: 'no-progress', nodes: ['n2'], details: { f: 'broadcast' } }]);
-    expect(result.anomalies[0]?.sentence).toBe(
-      'No broadcast succeeded for 7.0 s, from 0.0 s to 7.0 s, while kill (of kill-1) left a majority healthy: 4 operations at n2 failed or got no response.',
-    );
+    expect(result.anomalies[0]?.sentence).toMatchSnapshot();
   });
 
   test('successes at the beginning of a fault do not excuse the rest of it', () => {
@@ -263,7 +261,7 @@ test('the reason says what a short fault showed, or that availability was not te
   };
   const untested = 'availability was not tested, since no fault was both mild and long enough to require progress';
   const served = (script: NemesisScript) => script.end(script.begin('read', 'n2'), 'ok');
-  expect(reasonAfter(served)).toBe('1 operation succeeded in 1 window in which faults left a majority healthy');
+  expect(reasonAfter(served)).toMatchSnapshot();
   expect(reasonAfter((script) => served(script).client('write', 'info', 'n2'))).toBe(untested);
   expect(reasonAfter((script) => script.client('read', 'ok', 'n1'))).toBe(untested);
   expect(checkProgress(new NemesisScript().success().history).reason).toBe(untested);

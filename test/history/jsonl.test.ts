@@ -89,7 +89,7 @@ describe('a truncated last line is dropped with a warning', () => {
   test.each(['{', '{"index":1,"time":7,"ty', ok.slice(0, -1), '\0\0\0\0'])('%j', (tail) => {
     const { operations, warnings } = parse(invoke, tail);
     expect(operations).toHaveLength(1);
-    expect(warnings).toEqual(['history.jsonl, line 2: ignored the truncated last line']);
+    expect(warnings).toMatchSnapshot();
   });
 
   test('blank lines may follow it, but no operation', () => {

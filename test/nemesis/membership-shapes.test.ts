@@ -39,8 +39,6 @@ it('replaces the chosen nodes with others', () => {
 });
 
 it('describes a membership', () => {
-  expect(describeMembership(nodes(5), { voters: ['n1', 'n2'], learners: ['n3'] })).toBe(
-    'voters n1 n2, learners n3, removed n4 n5',
-  );
+  expect(describeMembership(nodes(5), { voters: ['n1', 'n2'], learners: ['n3'] })).toMatchSnapshot();
   expect(describeMembership(nodes(2), { voters: ['n1', 'n2'], learners: [] })).toBe('voters n1 n2');
 });
