@@ -22,7 +22,7 @@ export function searchNodeLogs(
     ...system
   }: Pick<SystemDefinition, 'failurePatterns' | 'ignorePatterns' | 'restart' | 'dependencies'>,
   damagedNodes: ReadonlySet<string>,
-  isSimulated = false,
+  { isSimulated = false } = {},
 ): NodeLogsValue {
   const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
 

@@ -1,16 +1,18 @@
 // The last phase of a run adds to the history what only the cluster knows. The logs and traces of
 // containers are searched later, once `store/` has collected them.
 
-import type { Cluster } from '../../cluster/cluster.ts';
-import type { NodeLogsValue } from '../../history/event-values.ts';
 import { recordEvent } from '../../history/events.ts';
 import { unknownHostWarning } from '../../system/stubs.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';
 import type { Run } from '../run-state.ts';
+
 /** Records what the run skipped, and what the output and traces of simulated nodes show. */
 export async function collectEvidence(run: Run): Promise<void> {
   const { cluster, options, record } = run;
+
+  // A cut-off run is a script that stops dead at its time limit. It only serves to reproduce one
+  // failure, so it does not list what it left untested.
   if (run.ending.kind !== 'cut-off') {
     const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
     const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning)];
@@ -19,15 +21,13 @@ export async function collectEvidence(run: Run): Promise<void> {
     }
   }
 
-  // The workload may have thrown since the main phase, during the final reads for example.
+  // The workload may have thrown since the main phase, during the final reads for example. Its
+  // promise has then been rejected, so awaiting it throws that error here.
   if (run.hasWorkloadFailed) {
     await run.workloadFailure;
   }
 
-  const logMatches = searchSimulatedLogs(cluster, run.damagedNodes);
-  if (logMatches !== null) {
-    recordEvent(record, 'node-logs', logMatches, null);
-  }
+  recordFailingLogLines(run);
 
   // A swarm stores no files, so simulated traces are checked in memory.
   const { observer } = cluster.system;
@@ -37,16 +37,19 @@ export async function collectEvidence(run: Run): Promise<void> {
 }
 
 /**
- * Searches the output of simulated nodes for failing lines. Returns null if there is none, so that
- * mere logging does not change a history, and for containers, whose output is searched once it is
- * collected.
+ * Searches the output of simulated nodes. Records nothing unless a line shows a failure, so that
+ * mere logging does not change a history.
  */
-function searchSimulatedLogs(cluster: Cluster, damagedNodes: ReadonlySet<string>): NodeLogsValue | null {
+function recordFailingLogLines({ cluster, damagedNodes, record }: Run): void {
   const logs = cluster.nodes.map((node) => ({
     node,
     source: 'stdout.log',
+    // Only a simulated cluster has `output`.
     lines: cluster.output?.(node).split('\n') ?? [],
   }));
-  const matches = searchNodeLogs(logs, cluster.system, damagedNodes, true);
-  return matches.failing.length === 0 ? null : matches;
+  const matches = searchNodeLogs(logs, cluster.system, damagedNodes, { isSimulated: true });
+  if (matches.failing.length > 0) {
+    const subject = null; // The event is about no node in particular.
+    recordEvent(record, 'node-logs', matches, subject);
+  }
 }

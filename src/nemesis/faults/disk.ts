@@ -68,6 +68,11 @@ interface BitFlip {
   readonly bit: number;
 }
 
+/** The name under which a fault impairs one node's disk, and later heals it. */
+function impairmentName(faultName: string, nodeIndex: number): string {
+  return `${faultName} ${nodeIndex}`;
+}
+
 type IoFaultType = Exclude<(typeof faultTypes)[number], 'bitflip'>;
 
 /**
@@ -105,7 +110,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
         before.set(node, await disks.counters(node));
       }
       for (const [index, node] of nodes.entries()) {
-        await disks.impair(`${name} ${index}`, node, toDiskFault(fault, delayMs));
+        await disks.impair(impairmentName(name, index), node, toDiskFault(fault, delayMs));
       }
       return { evidence: [], effective: false, observed: {} };
     },
@@ -113,7 +118,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
     heal: async (name) => {
       const evidence = await collectEvidence(cluster, disks, fault, before);
       for (const index of nodes.keys()) {
-        await disks.heal(`${name} ${index}`);
+        await disks.heal(impairmentName(name, index));
       }
       for (const node of nodes) {
         await cluster.restart(node);
@@ -217,15 +222,17 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
     inject: async (name) => {
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       const flipped = await Promise.all(
-        flips.map(({ fraction, bit }, index) => disks.flipBit(`${name} ${index}`, nodes[index]!, fraction, bit)),
+        flips.map(({ fraction, bit }, index) =>
+          disks.flipBit(impairmentName(name, index), nodes[index]!, fraction, bit),
+        ),
       );
       await Promise.all(nodes.map((node) => cluster.restart(node)));
 
       const evidence = nodes.map((node, index) => {
-        const bit = flipped[index];
-        return bit == null
+        const flip = flipped[index];
+        return flip == null
           ? `${node}: no data to corrupt`
-          : `${node}: flipped bit ${bit.bit} of byte ${bit.byte} of ${bit.path}`;
+          : `${node}: flipped bit ${flip.bit} of byte ${flip.byte} of ${flip.path}`;
       });
       return { evidence, effective: false, observed: { flipped } };
     },
@@ -238,7 +245,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
         })),
       );
       for (const index of nodes.keys()) {
-        await disks.heal(`${name} ${index}`);
+        await disks.heal(impairmentName(name, index));
       }
       await Promise.all(nodes.map((node) => cluster.restart(node)));
 

@@ -1,3 +1,7 @@
+// Membership faults. A fault takes the cluster through a list of stages, each of which names the
+// voters and learners. The fault's shape decides which stages there are: see membership-shapes.ts.
+// The evidence is which nodes confirm a stage, by reporting that it is committed.
+
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
   awaitMembership,
@@ -66,6 +70,14 @@ export const membership: NemesisKind = {
   }),
 };
 
+/** Which nodes report a stage as committed. */
+interface Confirmation {
+  readonly stage: MemberNames;
+  readonly confirmedBy: readonly string[];
+  /** Why the request for this stage failed, if it did. */
+  readonly error?: string | undefined;
+}
+
 /**
  * Creates a fault that changes the cluster's membership to each one in `stages`, in order. A node
  * counts as affected if any stage removes or demotes it.
@@ -77,7 +89,7 @@ export const membership: NemesisKind = {
 function createFault(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
   const hit = nonVoters(nodes, stages);
-  const last = stages.at(-1)!;
+  const lastStage = stages.at(-1)!;
   /**
    * The nodes that are killed once they have been removed. They stay down during the first attempt
    * to add them back. Empty unless the shape is `offline`.
@@ -88,7 +100,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
    * prove that the fault had an effect.
    */
   const preexisting: MemberNames[] = [];
-  const provesEffect = (stage: MemberNames, confirmedBy: readonly string[]): boolean =>
+  const provesEffect = ({ stage, confirmedBy }: Confirmation): boolean =>
     isMajority(confirmedBy, stage) && !preexisting.includes(stage);
 
   return {
@@ -103,22 +115,25 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
         }
       }
 
-      const evidence: string[] = [];
-      const observed: (readonly string[])[] = [];
+      const confirmations: Confirmation[] = [];
       for (const stage of stages) {
         const changed = await changeMembership(cluster, stage, changeTimeoutMs);
-        const confirmedBy = await awaitMembership(cluster, stage, changed.ok ? confirmTimeoutMs : 0);
-        evidence.push(describeConfirmation(cluster, stage, confirmedBy, changed.ok ? null : changed.error.message));
-        observed.push(confirmedBy);
+        // After a failed request, ask the nodes anyway, but do not wait for them to agree.
+        const waitMs = changed.ok ? confirmTimeoutMs : 0;
+        const confirmedBy = await awaitMembership(cluster, stage, waitMs);
+        confirmations.push({ stage, confirmedBy, error: changed.ok ? undefined : changed.error.message });
       }
 
-      const effective = stages.some((stage, index) => provesEffect(stage, observed[index]!));
       await Promise.all(offline.map((node) => cluster.kill(node)));
-      return { evidence, effective, observed: { confirmedBy: observed } };
+      return {
+        evidence: confirmations.map((confirmation) => describeConfirmation(nodes, confirmation)),
+        effective: confirmations.some(provesEffect),
+        observed: { confirmedBy: confirmations.map(({ confirmedBy }) => confirmedBy) },
+      };
     },
 
     heal: async () => {
-      const before = await membersReporting(cluster, last);
+      const before: Confirmation = { stage: lastStage, confirmedBy: await membersReporting(cluster, lastStage) };
       if (offline.length > 0) {
         await restoreMembership(cluster, offlineAddTimeoutMs);
       }
@@ -126,31 +141,27 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
       const result = await restoreMembership(cluster, healTimeoutMs);
 
       const error = result.ok ? null : result.error.message;
-      const restored =
-        error === null
-          ? 'a majority confirms that all nodes are voters again'
-          : `failed to restore all voters: ${error}`;
       return {
-        evidence: [`before healing, ${describeConfirmation(cluster, last, before, null)}`, restored],
+        evidence: [`before healing, ${describeConfirmation(nodes, before)}`, describeRestoration(error)],
         // A membership change may take effect even after its request has timed out.
-        effective: provesEffect(last, before),
+        effective: provesEffect(before),
         stillActive: error === null ? undefined : true,
-        observed: { before, error },
+        observed: { before: before.confirmedBy, error },
       };
     },
   };
 }
 
-function describeConfirmation(
-  cluster: Cluster,
-  stage: MemberNames,
-  confirmedBy: readonly string[],
-  error: string | null,
-): string {
-  const failure = error === null ? '' : ` (change failed: ${error})`;
+function describeConfirmation(nodes: readonly string[], { stage, confirmedBy, error }: Confirmation): string {
+  const failure = error === undefined ? '' : ` (change failed: ${error})`;
   const witnesses = confirmedBy.join(' ') || 'no member';
-  const members = describeMembership(servingNodes(cluster), stage);
-  return `committed according to ${witnesses}: ${members}${failure}`;
+  return `committed according to ${witnesses}: ${describeMembership(nodes, stage)}${failure}`;
+}
+
+function describeRestoration(error: string | null): string {
+  return error === null
+    ? 'a majority confirms that all nodes are voters again'
+    : `failed to restore all voters: ${error}`;
 }
 
 function parseStages(target: FaultTarget, cluster: Cluster): readonly MemberNames[] {

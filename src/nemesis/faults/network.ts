@@ -24,7 +24,7 @@ const maxPingBytes = 60_000;
 const pingCount = 40;
 /**
  * The number of messages that a fault must affect, according to the network's counters, to count as
- * effective. The counters decide only if the harness's test messages showed no effect. One reset is
+ * effective. The counters decide only if the harness's pings showed no effect. One reset is
  * enough, because it breaks a connection.
  */
 const minAffected = (fault: FaultType): number => (isReset(fault) ? 1 : 10);
@@ -99,15 +99,15 @@ function linksOf(nodes: readonly string[], cluster: Cluster): Link[] {
 }
 
 function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
-  const faults = present(cluster.network, 'the backend supports this fault');
+  const injector = present(cluster.network, 'the backend supports this fault');
   const { fault, nodes } = target;
   const links = linksOf(nodes, cluster);
   const condition = toLinkCondition(target, cluster);
   const baseline = new Map<Link, LinkTraffic>();
   const bytes = pingBytes(target);
   // The link that is pinged. Undefined if other faults have cut all of them.
-  let probed: Link | undefined;
-  let isDetected = false;
+  let pingedLink: Link | undefined;
+  let didPingsDetect = false;
 
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
@@ -120,32 +120,35 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
 
     inject: async (name) => {
       const open = await cluster.partitions.probe();
-      probed = links.find(({ from, to }) => open.some((link) => link.from === from && link.to === to));
-      const before = await ping(faults, probed, bytes);
-      await faults.degrade(name, links, condition);
-      const during = await ping(faults, probed, bytes);
-      isDetected = showsEffect(fault, before, during);
+      pingedLink = links.find(({ from, to }) => open.some((link) => link.from === from && link.to === to));
+      const before = await ping(injector, pingedLink, bytes);
+      await injector.degrade(name, links, condition);
+      const during = await ping(injector, pingedLink, bytes);
+      didPingsDetect = showsEffect(fault, before, during);
 
-      // Read the network counters after sending the test messages, so that only the nodes' own
+      // Read the network counters after sending the pings, so that only the nodes' own
       // messages are counted.
       for (const link of links) {
-        baseline.set(link, await faults.traffic(link));
+        baseline.set(link, await injector.traffic(link));
       }
       const evidence = [
-        describePings('before the fault', probed, before),
-        describePings('during the fault', probed, during),
+        describePings('before the fault', pingedLink, before),
+        describePings('during the fault', pingedLink, during),
       ];
-      return { evidence, effective: isDetected, observed: { before, during } };
+      return { evidence, effective: didPingsDetect, observed: { before, during } };
     },
 
     heal: async (name) => {
-      const { sentence, all, affected } = await countAffected(faults, fault, baseline);
-      await faults.restore(name);
-      const after = await ping(faults, probed, bytes);
-      const caveats = isDetected ? [] : ['pings did not detect the fault; relying on link counters'];
+      const { all, affected } = await countAffected(injector, fault, baseline);
+      await injector.restore(name);
+      const after = await ping(injector, pingedLink, bytes);
+
+      const share = `${affected} of ${all} transmissions ${effects[fault].label}`;
+      const sentence = `link counters (excluding pings): ${share} on ${baseline.size} links`;
+      const caveats = didPingsDetect ? [] : ['pings did not detect the fault; relying on link counters'];
       return {
-        evidence: [sentence, ...caveats, describePings('after healing', probed, after)],
-        effective: isDetected || affected >= minAffected(fault),
+        evidence: [sentence, ...caveats, describePings('after healing', pingedLink, after)],
+        effective: didPingsDetect || affected >= minAffected(fault),
         observed: { all, affected, after },
       };
     },
@@ -153,7 +156,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
 }
 
 /**
- * Returns the size of each test message, in bytes. For the `bandwidth` fault, the messages are
+ * Returns the size of each ping, in bytes. For the `bandwidth` fault, the messages are
  * sized to need about three times the bandwidth limit.
  */
 function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
@@ -163,7 +166,7 @@ function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
   return Math.min(maxPingBytes, Math.max(minPingBytes, Math.ceil(kilobytes * 15)));
 }
 
-/** Whether the test messages show a problem during the fault that was absent before it. */
+/** Whether the pings show a problem during the fault that was absent before it. */
 function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoStats | null): boolean {
   if (before === null || during === null || before.sent === 0 || during.sent === 0) {
     return false;
@@ -183,7 +186,7 @@ function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoSta
     case 'bandwidth':
       return slower || lost;
     default:
-      // Resets only break connections. Test messages are connectionless, so they can never show
+      // Resets only break connections. Pings are connectionless, so they can never show
       // one.
       return false;
   }
@@ -226,18 +229,18 @@ function commitDetector({ backend, system }: Cluster): NonNullable<LinkCondition
   });
 }
 
-/** Sends test messages over a link. Resolves to null if there is no link to test. */
-async function ping(faults: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<EchoStats | null> {
-  return link === undefined ? null : faults.echo(link, pingCount, messageBytes);
+/** Sends pings over a link. Resolves to null if there is no link to test. */
+async function ping(injector: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<EchoStats | null> {
+  return link === undefined ? null : injector.echo(link, pingCount, messageBytes);
 }
 
 /** Counts the messages affected by the fault since the `before` counters were read. */
-async function countAffected(faults: NetworkFaults, fault: FaultType, before: ReadonlyMap<Link, LinkTraffic>) {
-  const [label, count] = effects[fault];
+async function countAffected(injector: NetworkFaults, fault: FaultType, before: ReadonlyMap<Link, LinkTraffic>) {
+  const { count } = effects[fault];
   let all = 0;
   let affected = 0;
   for (const [link, baseline] of before) {
-    const now = await faults.traffic(link);
+    const now = await injector.traffic(link);
     // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every
     // transmission, including retransmissions. Loss, duplication and reordering act on messages,
     // each of which is counted once.
@@ -245,22 +248,32 @@ async function countAffected(faults: NetworkFaults, fault: FaultType, before: Re
     all += now[unit] - baseline[unit];
     affected += count(now) - count(baseline);
   }
-  const sentence = `link counters (excluding pings): ${affected} of ${all} transmissions ${label} on ${before.size} links`;
-  return { sentence, all, affected };
+  return { all, affected };
 }
 
-/** For each fault, what happens to a message, and the counter that records it. */
-const effects: Readonly<Record<FaultType, readonly [label: string, count: (traffic: LinkTraffic) => number]>> = {
-  delay: ['delayed', ({ delayed }) => delayed],
-  loss: ['lost', ({ lost }) => lost],
-  duplicate: ['duplicated', ({ duplicated }) => duplicated],
-  reorder: ['reordered', ({ reordered }) => reordered],
-  bandwidth: ['delayed or lost', ({ delayed, lost }) => delayed + lost],
-  'drop-responses': ['replaced by a connection reset', (traffic) => traffic['drop-responses']],
-  'cut-responses': ['cut short by a connection reset', (traffic) => traffic['cut-responses']],
-  'reset-handshakes': ['replaced by a reset, in a handshake or to force one', (traffic) => traffic['reset-handshakes']],
-  'reset-idle': ['followed by silence and a connection reset', (traffic) => traffic['reset-idle']],
-  'drop-commits': ['acknowledged a commit and were replaced by a reset', (traffic) => traffic['drop-commits']],
+/** What a fault does to a message, and the counter that records it. */
+interface LinkEffect {
+  readonly label: string;
+  readonly count: (traffic: LinkTraffic) => number;
+}
+
+const effects: Readonly<Record<FaultType, LinkEffect>> = {
+  delay: { label: 'delayed', count: ({ delayed }) => delayed },
+  loss: { label: 'lost', count: ({ lost }) => lost },
+  duplicate: { label: 'duplicated', count: ({ duplicated }) => duplicated },
+  reorder: { label: 'reordered', count: ({ reordered }) => reordered },
+  bandwidth: { label: 'delayed or lost', count: ({ delayed, lost }) => delayed + lost },
+  'drop-responses': { label: 'replaced by a connection reset', count: (traffic) => traffic['drop-responses'] },
+  'cut-responses': { label: 'cut short by a connection reset', count: (traffic) => traffic['cut-responses'] },
+  'reset-handshakes': {
+    label: 'replaced by a reset, in a handshake or to force one',
+    count: (traffic) => traffic['reset-handshakes'],
+  },
+  'reset-idle': { label: 'followed by silence and a connection reset', count: (traffic) => traffic['reset-idle'] },
+  'drop-commits': {
+    label: 'acknowledged a commit and were replaced by a reset',
+    count: (traffic) => traffic['drop-commits'],
+  },
 };
 
 function describePings(phase: string, link: Link | undefined, stats: EchoStats | null): string {

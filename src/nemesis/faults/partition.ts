@@ -175,13 +175,13 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
     leavesQuorum: leavesQuorum(cluster, hit, links),
     hit,
     hub: hub ?? undefined,
-    inject: async (fault) => {
-      const evidence = await inject(cluster, fault, links);
+    inject: async (name) => {
+      const evidence = await cutAndProbe(cluster, name, links);
       leaked = !evidence.effective;
       return evidence;
     },
-    heal: async (fault) => {
-      const evidence = await heal(cluster, fault, links);
+    heal: async (name) => {
+      const evidence = await healAndProbe(cluster, name, links);
       // If a link that should have been cut still let connections through, the fault does not count
       // as effective. The partition that occurred was not the one that the report describes.
       return { ...evidence, effective: evidence.effective && !leaked };
@@ -193,8 +193,8 @@ function isGroups(groups: unknown, cluster: Cluster): groups is readonly (readon
   return Array.isArray(groups) && groups.every((group) => isNodeList(group, cluster));
 }
 
-async function inject(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
-  await cluster.partitions.cut(fault, links);
+async function cutAndProbe(cluster: Cluster, faultName: string, links: readonly Link[]): Promise<Evidence> {
+  await cluster.partitions.cut(faultName, links);
   const open = await cluster.partitions.probe();
   const leaking = links.filter((link) => includesLink(open, link));
   const sentence =
@@ -204,12 +204,12 @@ async function inject(cluster: Cluster, fault: string, links: readonly Link[]): 
   return { evidence: [sentence], effective: links.length > 0 && leaking.length === 0, observed: { leaking } };
 }
 
-async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
+async function healAndProbe(cluster: Cluster, faultName: string, links: readonly Link[]): Promise<Evidence> {
   const dropped = (await cluster.partitions.dropped()).filter(
     (count) => count.packets > 0 && includesLink(links, count),
   );
   const packets = dropped.reduce((sum, count) => sum + count.packets, 0);
-  await cluster.partitions.heal(fault);
+  await cluster.partitions.heal(faultName);
   const stillClosed = await probeUntilOpen(cluster, links);
 
   const evidence = [

@@ -11,7 +11,8 @@ import type { Reseed } from '../../controller/simulation.ts';
 import type { Continuations, PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import type { SimulationPool } from '../pool.ts';
-import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts';
+import { renameFaultNodes } from './fault-targets.ts';
+import { type ScriptedRun, withScript } from './reductions.ts';
 import { runTrialIn } from './trial.ts';
 
 export interface NoReturnRequest {

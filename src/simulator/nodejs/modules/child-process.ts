@@ -1,3 +1,10 @@
+// No child process really runs in a simulation. A command is either a probe, such as
+// `git --version`, whose failure the caller can live with, or work, which the caller needs. Work
+// ends the run. A probe fails in one of the two ways that it would on a bare machine:
+//
+// - The executable is missing, and Node reports ENOENT.
+// - A shell starts, prints that it cannot find the program, and exits with status 127.
+
 import { AsyncResource } from 'node:async_hooks';
 import childProcess from 'node:child_process';
 import { EventEmitter } from 'node:events';
@@ -12,13 +19,17 @@ import { systemError } from '../system-error.ts';
 import { findWorkingProgram } from './probes.ts';
 
 /**
- * A line that probes more often than this while the program serves clients is part of their
- * requests.
+ * A probe counts as work if one call site repeats it more often than this while clients are served,
+ * because it is then part of their requests.
  */
 const maxProbesWhileServing = 3;
 /** The exit status of a shell that cannot find a program. */
 const notFoundStatus = 127;
+/** An arbitrary process ID for that shell. */
 const shellPid = 99;
+const stdinFd = 0;
+const stdoutFd = 1;
+const stderrFd = 2;
 
 /** The arguments of any function that starts a program. */
 interface Command {
@@ -50,7 +61,7 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
     (...args: readonly unknown[]): unknown => {
       const command = parseCommand(name, args);
       const site = refusals.callSite();
-      const { program, isWork } = classifier.classify(command, site, simProcess);
+      const { program, isWork } = classifier.countAndClassify(command, site, simProcess);
       const remedy = isWork
         ? `Use --backend docker. If the service works without it, add \`optionalCommands: ['${program}']\` to the system.`
         : 'If the service cannot do without it, use --backend docker.';
@@ -89,7 +100,7 @@ class CommandClassifier {
   }
 
   /** Names only the program, because its arguments may hold credentials. */
-  classify({ line }: Command, site: string, { isServing }: SimProcess): { program: string; isWork: boolean } {
+  countAndClassify({ line }: Command, site: string, { isServing }: SimProcess): { program: string; isWork: boolean } {
     const workingProgram = findWorkingProgram(line, this.#optional);
     const firstWord = /[\w./-]+/.exec(line)?.[0] ?? '';
     const program = workingProgram ?? basename(firstWord);
@@ -141,7 +152,9 @@ function encode(text: string, encoding: unknown): string | Buffer {
 /** Returns a child process that emits Node's events for a missing program, in Node's order. */
 function spawn(simProcess: SimProcess, command: Command): EventEmitter {
   const { file, args, shellError } = command;
-  const stdio = [0, 1, 2].map((fd) => (stdioMode(command, fd) === 'pipe' ? new PassThrough() : null));
+  const stdio = [stdinFd, stdoutFd, stderrFd].map((fd) =>
+    stdioMode(command, fd) === 'pipe' ? new PassThrough() : null,
+  );
   const [stdin, stdout, stderr] = stdio;
   const child = Object.assign(new EventEmitter(), {
     stdio,
@@ -179,7 +192,7 @@ function spawn(simProcess: SimProcess, command: Command): EventEmitter {
     if (shellError === null) {
       return;
     }
-    if (stdioMode(command, 2) === 'inherit') {
+    if (stdioMode(command, stderrFd) === 'inherit') {
       simProcess.print(shellError);
     }
     child.exitCode = notFoundStatus;
@@ -219,13 +232,13 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
     return { error, status: null, signal: null, output: null, pid: 0, stdout: none, stderr: none };
   }
 
-  if (stdioMode(command, 2) === 'inherit') {
+  if (stdioMode(command, stderrFd) === 'inherit') {
     simProcess.print(shellError);
   }
   const read = (fd: number, text: string) =>
     stdioMode(command, fd) === 'pipe' ? encode(text, options['encoding']) : null;
-  const stdout = read(1, '');
-  const stderr = read(2, shellError);
+  const stdout = read(stdoutFd, '');
+  const stderr = read(stderrFd, shellError);
   return { status: notFoundStatus, signal: null, output: [null, stdout, stderr], pid: shellPid, stdout, stderr };
 }
 

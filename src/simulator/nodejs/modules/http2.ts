@@ -1,3 +1,8 @@
+// `node:http2`. Node's own code runs the protocol, over a simulated socket that this file calls the
+// transport. A session is one connection, and a stream is one request on it. Node creates both
+// itself, so each is patched as it appears: to use virtual time, and to emit its events in the
+// order that a real socket would cause.
+
 import http2, {
   type ClientHttp2Session,
   type ClientHttp2Stream,

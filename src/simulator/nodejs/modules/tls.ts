@@ -21,18 +21,34 @@ import { maxTimerDelayMs, type SimTimers } from './timers.ts';
 
 /** The TLS handshake timeout, in milliseconds. Matches Node's default for `handshakeTimeout`. */
 const handshakeTimeoutMs = 120_000;
+const httpsPort = 443;
 
-type Connect = (options: ConnectionOptions) => TLSSocket;
+/** Calls Node's real TLS implementation with the given options. */
+type RealConnect = (options: ConnectionOptions) => TLSSocket;
+
+interface TlsDeps {
+  readonly net: SimNet;
+  readonly timers: SimTimers;
+  /** The simulated program's environment variables. */
+  readonly environment: NodeJS.ProcessEnv;
+}
+
+/** What all TLS sockets and servers of one process share. */
+interface TlsContext extends TlsDeps {
+  readonly simProcess: SimProcess;
+  /**
+   * Strong references to all TLS sessions. Programs may hold sessions only weakly, as `fetch` does.
+   * Without this list, garbage collection would determine which sessions can be resumed, and runs
+   * with the same seed would diverge.
+   */
+  readonly sessions: Buffer[];
+}
 
 export interface SimTls {
   readonly module: ModuleExports;
   connect(...args: readonly unknown[]): TLSSocket;
-  /**
-   * Creates a TLS socket on top of a simulated socket. This method adds the simulated socket to
-   * `options` and passes the result to `connect`, which must call Node's real TLS implementation
-   * with those options.
-   */
-  connectWith(options: ConnectionOptions, connect: Connect): TLSSocket;
+  /** Adds a transport to `options`, and lets `realConnect` create the TLS socket on top of it. */
+  connectWith(options: ConnectionOptions, realConnect: RealConnect): TLSSocket;
   /**
    * Creates a subclass of one of Node's TLS server classes. The subclass listens on the simulated
    * network.
@@ -44,75 +60,77 @@ export interface SimTls {
  * The `node:tls` module for simulated programs. It runs Node's real implementation on top of
  * simulated sockets, using the `socket` option.
  */
-export function createTlsModule(
-  simProcess: SimProcess,
-  { net, timers, environment }: { net: SimNet; timers: SimTimers; environment: NodeJS.ProcessEnv },
-): SimTls {
-  /**
-   * Strong references to all TLS sessions. Programs may hold sessions only weakly, as `fetch` does.
-   * Without this list, garbage collection would determine which sessions can be resumed, and runs
-   * with the same seed would diverge.
-   */
-  const sessions: Buffer[] = [];
-
-  const connectWith = (userOptions: ConnectionOptions, connect: Connect): TLSSocket => {
-    simProcess.enableExtraTurns();
-    // Read `NODE_TLS_REJECT_UNAUTHORIZED` from the simulated program's environment. Node itself
-    // would read the real process's environment.
-    const rejectUnauthorized = environment['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0';
-    const options = { rejectUnauthorized, ...userOptions, ...stubOptions(simProcess, userOptions) };
-    if (options.socket !== undefined) {
-      const socket = connect(options);
-      register(socket, getTransport(options.socket));
-      return socket;
-    }
-
-    // Open the TCP connection here. These three options belong to the TLS socket on top of it.
-    const {
-      timeout,
-      onread: _,
-      signal: __,
-      ...transportOptions
-    } = options as ConnectionOptions & Record<string, unknown>;
-    const transport = net.connect(transportOptions);
-    const socket = connect({ ...options, socket: transport });
-    register(socket, transport);
-    if (typeof timeout === 'number') {
-      socket.setTimeout(timeout);
-    }
-
-    forwardConnectEvents(transport, socket);
-    return socket;
-  };
-
-  /** Ties one of Node's TLS sockets to the simulated socket under it, and to this process. */
-  const register = (socket: TLSSocket, transport: SimSocket | null): void => {
-    attachTransport(socket, transport, timers);
-    if (transport !== null && simProcess.machine.trace) {
-      tracePlaintext(socket, transport);
-    }
-    simProcess.streams.add(socket);
-    socket.on('close', () => simProcess.streams.delete(socket));
-    // Disallow the TLS socket's `connect` method, because it would reach the real network.
-    Object.assign(socket, { connect: stubFunction('tls.TLSSocket.connect') });
-    socket.on('session', (session) => sessions.push(session));
-  };
-
-  const serverClass: SimTls['serverClass'] = (RealServer) =>
-    createTlsServerClass(RealServer, { simProcess, net, register });
+export function createTlsModule(simProcess: SimProcess, deps: TlsDeps): SimTls {
+  const context: TlsContext = { ...deps, simProcess, sessions: [] };
 
   const connect = (...args: readonly unknown[]): TLSSocket => {
-    const done = findListener<() => void>(args);
-    return connectWith(connectionOptions(args), (options) => tls.connect(options, done));
+    const onSecureConnect = findListener<() => void>(args);
+    return openTlsSocket(context, connectionOptions(args), (options) => tls.connect(options, onSecureConnect));
   };
-  const Server = serverClass(tls.Server as ServerClass<tls.Server>);
-  const module = overrideModule(tls, {
+  const Server = createTlsServerClass(context, tls.Server as ServerClass<tls.Server>);
+
+  return {
+    module: overrideModule(tls, {
+      connect,
+      Server: makeCallable(Server),
+      createServer: (...args: readonly unknown[]) => new Server(...args),
+      TLSSocket: createTlsSocketClass(context),
+    }),
     connect,
-    Server: makeCallable(Server),
-    createServer: (...args: readonly unknown[]) => new Server(...args),
-    TLSSocket: createTlsSocketClass(simProcess, register),
-  });
-  return { module, connect, connectWith, serverClass };
+    connectWith: (options, realConnect) => openTlsSocket(context, options, realConnect),
+    serverClass: (RealServer) => createTlsServerClass(context, RealServer),
+  };
+}
+
+/** Opens a client's TLS socket, over the socket that the program supplies or a new transport. */
+function openTlsSocket(context: TlsContext, userOptions: ConnectionOptions, realConnect: RealConnect): TLSSocket {
+  const { simProcess, net, environment } = context;
+  simProcess.enableExtraTurns();
+  // Node itself would read this variable from the real process's environment.
+  const rejectUnauthorized = environment['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0';
+  const options = { rejectUnauthorized, ...userOptions, ...stubTrustOptions(simProcess, userOptions) };
+
+  if (options.socket !== undefined) {
+    const socket = realConnect(options);
+    adoptSocket(context, socket, getTransport(options.socket));
+    return socket;
+  }
+
+  const transport = net.connect(transportOptions(options));
+  const socket = realConnect({ ...options, socket: transport });
+  adoptSocket(context, socket, transport);
+  if (typeof options.timeout === 'number') {
+    socket.setTimeout(options.timeout);
+  }
+  forwardConnectEvents(transport, socket);
+  return socket;
+}
+
+/** Leaves out the options that both layers understand, but that belong to the TLS socket. */
+function transportOptions(options: ConnectionOptions): object {
+  const remaining: Record<string, unknown> = { ...options };
+  for (const name of ['timeout', 'onread', 'signal']) {
+    delete remaining[name];
+  }
+  return remaining;
+}
+
+/**
+ * Ties one of Node's TLS sockets to its transport, and to the simulated process. `transport` is
+ * null if no simulated socket is known to lie under it.
+ */
+function adoptSocket(context: TlsContext, socket: TLSSocket, transport: SimSocket | null): void {
+  const { simProcess, timers, sessions } = context;
+  attachTransport(socket, transport, timers);
+  if (transport !== null && simProcess.machine.trace) {
+    tracePlaintext(socket, transport);
+  }
+
+  simProcess.streams.add(socket);
+  socket.on('close', () => simProcess.streams.delete(socket));
+  // Disallow the TLS socket's `connect` method, because it would reach the real network.
+  Object.assign(socket, { connect: stubFunction('tls.TLSSocket.connect') });
+  socket.on('session', (session) => sessions.push(session));
 }
 
 /**
@@ -130,32 +148,27 @@ function forwardConnectEvents(transport: SimSocket, socket: TLSSocket): void {
 }
 
 /** The class `TLSSocket`, for programs that put TLS on top of an existing socket themselves. */
-function createTlsSocketClass(simProcess: SimProcess, register: TlsServerDeps['register']): typeof tls.TLSSocket {
+function createTlsSocketClass(context: TlsContext): typeof tls.TLSSocket {
   return new Proxy(tls.TLSSocket, {
     construct: (target, args, newTarget) => {
       const [transport] = args as [Socket?];
       if (transport === undefined) {
         throw new NotSimulatedError('a new tls.TLSSocket without a socket');
       }
-      simProcess.enableExtraTurns();
+      context.simProcess.enableExtraTurns();
       const socket = Reflect.construct(target, args, newTarget) as TLSSocket;
-      register(socket, getTransport(transport));
+      adoptSocket(context, socket, getTransport(transport));
       return socket;
     },
   });
 }
 
-interface TlsServerDeps {
-  readonly simProcess: SimProcess;
-  readonly net: SimNet;
-  readonly register: (socket: TLSSocket, transport: SimSocket | null) => void;
-}
-
 /** Creates a TLS server class whose handshakes time out in virtual time. */
 function createTlsServerClass<Instance extends tls.Server>(
+  context: TlsContext,
   RealServer: ServerClass<Instance>,
-  { simProcess, net, register }: TlsServerDeps,
 ): ServerClass<Instance> {
+  const { simProcess, net } = context;
   const BaseServer = createServerClass(RealServer as ServerClass<tls.Server>, net);
   class Server extends BaseServer {
     readonly #handshakeTimeoutMs: number;
@@ -194,24 +207,30 @@ function createTlsServerClass<Instance extends tls.Server>(
     #finishHandshake(socket: TLSSocket): void {
       const transport = net.activeSocket();
       transport?.setTimeout(0);
-      register(socket, transport);
+      adoptSocket(context, socket, transport);
     }
   }
   return Server as unknown as ServerClass<Instance>;
 }
 
 /**
- * The options that make a connection to a stub trust its certificate. As with
+ * A stub stands in for an outside host, such as a payment API. Returns the options that make a
+ * connection to a stub trust its certificate, and none for other connections. As with
  * `NODE_EXTRA_CA_CERTS`, a program's own `ca` takes precedence.
  */
-function stubOptions(
+function stubTrustOptions(
   { addresses }: SimProcess,
-  { servername, host = '', port = 443, ca }: ConnectionOptions,
+  { servername, host = '', port = httpsPort, ca }: ConnectionOptions,
 ): ConnectionOptions {
-  const name = servername || host;
-  if (ca || Number(port) !== 443 || !isOutsideHost(name) || addresses.addressOf(name) === undefined) {
+  if (ca) {
     return {};
   }
+  const name = servername || host;
+  const isStub = Number(port) === httpsPort && isOutsideHost(name) && addresses.addressOf(name) !== undefined;
+  if (!isStub) {
+    return {};
+  }
+
   // The default algorithms, and with them the size of a handshake, depend on the version of
   // Node.js.
   return {
@@ -232,6 +251,7 @@ function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
 
   const traceSent = (bytes: Buffer): void => {
     const trace = () => transport.trace('sent', bytes, 'tls');
+    // Data that is written early leaves only after the handshake.
     if (socket.connecting) {
       socket.prependOnceListener('secureConnect', trace);
     } else {
@@ -294,13 +314,10 @@ export function createHttpsModule(
       return connectWith(options, (fullOptions) => super.createConnection(fullOptions as never) as TLSSocket);
     }
   }
-  return withHttpClients(
-    simProcess,
-    overrideModule(https, {
-      Server: makeCallable(Server),
-      createServer: (...args: readonly unknown[]) => new Server(...args),
-    }),
-    https.request,
-    Agent,
-  );
+
+  const module = overrideModule(https, {
+    Server: makeCallable(Server),
+    createServer: (...args: readonly unknown[]) => new Server(...args),
+  });
+  return withHttpClients(simProcess, module, https.request, Agent);
 }
