@@ -27,7 +27,13 @@ const timeoutRemedy = 'Check the output of the nodes, and the conditions and tim
  * wait times out, rejects with `node-not-up` or `cluster-not-ready`. The error includes the nodes'
  * last output.
  */
-export async function waitUntilReady({ system, plan, nodes, throwIfStopped, log }: ReadinessRequest): Promise<void> {
+export async function waitUntilReady(request: ReadinessRequest): Promise<void> {
+  await waitForNodes(request);
+  await waitForCluster(request);
+}
+
+/** A node is ready when the system's `ready.node` succeeds, or by default when it is listening. */
+async function waitForNodes({ system, plan, nodes, throwIfStopped, log }: ReadinessRequest): Promise<void> {
   const { ready = {} } = system;
   const { node: nodeReady } = ready;
   await awaitStarts(
@@ -42,7 +48,10 @@ export async function waitUntilReady({ system, plan, nodes, throwIfStopped, log 
       }),
     ),
   );
+}
 
+async function waitForCluster({ system, plan, nodes, throwIfStopped, log }: ReadinessRequest): Promise<void> {
+  const { ready = {} } = system;
   const { cluster: clusterReady } = ready;
   if (clusterReady === undefined) {
     return;
@@ -172,7 +181,7 @@ function describeNodeExit({ node, lifecycle }: Pod, { restart }: SystemDefinitio
 }
 
 async function notReadyError(
-  code: string,
+  code: 'node-not-up' | 'cluster-not-ready',
   summary: string,
   pods: readonly Pod[],
   system: SystemDefinition,

@@ -1,5 +1,9 @@
 // Creates the network and the containers of a cluster. A pod's agent starts first, and is made
 // ready for faults before the node's own container joins its namespaces.
+//
+// The *plan* lists the names and addresses of all nodes and dependencies. A *stub* is a dependency
+// that stands in for an outside service. The *launcher* wraps a node's program, so that a *helper*
+// process of the agent can intercept its system calls (launcher.ts).
 
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
@@ -137,6 +141,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   const lifecycle = request.watch.lifecycle(node);
   const process = new NodeProcess({ node, control: agentControl(link, address, program.port), container, lifecycle });
 
+  // An upgrade keeps the agent, and copies the node's data into a container of the new image.
   const upgrade = async (): Promise<string> => {
     const source = system.administration?.upgradeTo ?? imageOf(system, plan.options);
     const upgradeSettings = await containerSettings(plan, planned, source, images.upgrade);
@@ -346,8 +351,8 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
       },
     });
 
-    for (const { tar, target } of archives) {
-      await container.putArchive(tar, { path: target });
+    for (const { tar: archive, target } of archives) {
+      await container.putArchive(archive, { path: target });
     }
     const missingDirectories = (await hasDataDirectory(container)) ? [] : [dataDirectory];
     await container.putArchive(createArchive({ ...files, ...launcherFiles }, missingDirectories), { path: '/' });

@@ -1,3 +1,13 @@
+// Finds bugs that cost availability rather than data. The monitor has three parts:
+//
+// 1. `onFaultsChanged` tracks which nodes and links are healthy.
+// 2. `#onStep` follows the leader, and `#updateServing` derives which members must be able to
+//    serve.
+// 3. The `#check` methods report elections, errors and delays that have no excuse.
+//
+// A *call* is a request to a node's client API. An *admin call* is a leadership transfer or a
+// membership change. A time of -Infinity means "never so far", and Infinity means "not yet".
+
 import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { RaftError } from '../../raft/errors.ts';
@@ -33,6 +43,21 @@ const largeMessageBytes = 32 * 1024;
 /** Stands for the leader while there is none. No node has this name. */
 const noLeader: NodeId = '';
 
+/** When a node last had each of the events that may excuse a lost message or a failed call. */
+interface LastEvents {
+  membershipChangeMs: number;
+  snapshotInstallMs: number;
+  failedCallMs: number;
+}
+
+interface FinishedCall {
+  readonly node: NodeId;
+  readonly route: string;
+  readonly startMs: number;
+  /** Null if the call succeeded. */
+  readonly error: RaftError | null;
+}
+
 /**
  * Checks that every error, election and delay in a simulated cluster is explained by a fault. The
  * simulator reports which nodes and links have faults.
@@ -48,7 +73,7 @@ export class AvailabilityMonitor {
   readonly #nowMs: () => number;
   readonly #states = new Map<NodeId, State>();
   /**
-   * The time from which a node, or a pair of nodes (see `pairOf`), is healthy. Infinity during a
+   * The time from which a node, or a pair of nodes (see `linkKey`), is healthy. Infinity during a
    * fault.
    */
   readonly #healthyFromMs = new Map<string, number>();
@@ -91,11 +116,8 @@ export class AvailabilityMonitor {
    * For each direction of each link, one sampled in-flight message, which is checked for arrival.
    */
   readonly #inTransit = new Map<string, { readonly id: string; readonly kind: string; readonly sentMs: number }>();
-  /**
-   * For each node, the last time that its membership changed, that it installed a snapshot, and
-   * that one of its calls failed.
-   */
-  readonly #lastEventMs = new Map<NodeId, { configured: number; installed: number; failed: number }>();
+
+  readonly #lastEvents = new Map<NodeId, LastEvents>();
   /**
    * The number of transfers and membership changes in progress, and the last time at which several
    * overlapped. Overlapping ones may fail each other.
@@ -107,25 +129,28 @@ export class AvailabilityMonitor {
     { nowMs, maxLatencyMs }: MonitorContext,
     onViolation: (violation: RuleViolation) => void,
   ) {
-    const { link, disk } = maxLatencyMs;
-    const [electionMs] = timing.electionTimeoutMs;
+    const { link: linkMs, disk: diskMs } = maxLatencyMs;
+    const sendAndSyncMs = linkMs + diskMs;
+    const [minElectionTimeoutMs, maxElectionTimeoutMs] = timing.electionTimeoutMs;
     const { connectMs, idleMs: silenceMs } = linkTimeouts(timing.electionTimeoutMs);
-    const slackMs = electionMs - timing.heartbeatIntervalMs;
     this.#onViolation = onViolation;
-    this.#maxElectionTimeoutMs = timing.electionTimeoutMs[1];
+    this.#maxElectionTimeoutMs = maxElectionTimeoutMs;
     this.#nowMs = nowMs;
 
     // The time to notice a dead connection, wait, and shake hands on a new one.
-    this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * (link + disk);
+    this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * sendAndSyncMs;
 
     // A generous bound, because a false alarm is worse than a missed delay.
-    this.#maxCallLatencyMs = 200 + 2 * timing.heartbeatIntervalMs + 20 * (link + disk);
-    const heartbeats = 2 * link < slackMs && this.#maxCallLatencyMs < adminTimeoutMs;
-    this.#areTimeoutsLongEnough = { heartbeats, elections: heartbeats && 4 * (link + disk) < slackMs };
+    this.#maxCallLatencyMs = 200 + 2 * timing.heartbeatIntervalMs + 20 * sendAndSyncMs;
+
+    // The slack is how late a heartbeat may be before a follower times out.
+    const slackMs = minElectionTimeoutMs - timing.heartbeatIntervalMs;
+    const heartbeats = 2 * linkMs < slackMs && this.#maxCallLatencyMs < adminTimeoutMs;
+    this.#areTimeoutsLongEnough = { heartbeats, elections: heartbeats && 4 * sendAndSyncMs < slackMs };
   }
 
   onFaultsChanged({ nodes, links }: ActiveFaults): void {
-    const active = new Set([...nodes, ...links.map(({ from, to }) => pairOf(from, to))]);
+    const active = new Set([...nodes, ...links.map(({ from, to }) => linkKey(from, to))]);
     const nowMs = this.#nowMs();
     for (const [key, fromMs] of this.#healthyFromMs) {
       if (fromMs === Number.POSITIVE_INFINITY && !active.has(key)) {
@@ -138,7 +163,7 @@ export class AvailabilityMonitor {
 
     // A fault of the previous leader may lose responses that members are still waiting for.
     const { node, untilMs } = this.#predecessor;
-    const isPartitioned = (other: NodeId) => active.has(pairOf(node, other));
+    const isPartitioned = (other: NodeId) => active.has(linkKey(node, other));
     if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) {
       this.#serving.clear();
     }
@@ -166,10 +191,11 @@ export class AvailabilityMonitor {
     this.#states.set(node, after);
     const hasNewConfiguration = after.configurations !== before.configurations;
     if (hasNewConfiguration) {
-      this.#lastEventsOf(node).configured = nowMs;
+      this.#lastEventsOf(node).membershipChangeMs = nowMs;
     }
-    if (after.logStart.index > before.commitIndex) {
-      this.#lastEventsOf(node).installed = nowMs;
+    const hasInstalledSnapshot = after.logStart.index > before.commitIndex;
+    if (hasInstalledSnapshot) {
+      this.#lastEventsOf(node).snapshotInstallMs = nowMs;
     }
 
     if (events.some((event) => event.type === 'timeout' && event.timer === 'election')) {
@@ -298,7 +324,10 @@ export class AvailabilityMonitor {
     }
 
     return (error) => {
-      const isOnlyAdminCall = isAdmin && this.#endAdminCall(startMs);
+      const isOnlyAdminCall = isAdmin && !this.#hasAdminOverlapSince(startMs);
+      if (isAdmin) {
+        this.#endAdminCall(startMs);
+      }
 
       // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses
       // the sequence numbers and may resend an old one.
@@ -312,7 +341,7 @@ export class AvailabilityMonitor {
       }
 
       if (!isAdmin) {
-        this.#checkCall(node, route, startMs, error);
+        this.#checkCall({ node, route, startMs, error });
       } else if (error !== null && isOnlyAdminCall) {
         const mustSucceed = this.#isQuiescentSince(startMs) && this.#servingSinceMs(node) <= startMs;
         if (mustSucceed) {
@@ -320,7 +349,7 @@ export class AvailabilityMonitor {
         }
       }
       if (error !== null) {
-        this.#lastEventsOf(node).failed = this.#nowMs();
+        this.#lastEventsOf(node).failedCallMs = this.#nowMs();
       }
     };
   }
@@ -333,27 +362,33 @@ export class AvailabilityMonitor {
     }
   }
 
-  /** Returns whether the call was the only transfer or membership change since `startMs`. */
-  #endAdminCall(startMs: number): boolean {
-    const wasAlone = this.#admin.overlappedMs < startMs;
+  #endAdminCall(startMs: number): void {
     this.#admin.active--;
-    if (this.#admin.active === 0 && !wasAlone) {
+    if (this.#admin.active === 0 && this.#hasAdminOverlapSince(startMs)) {
       this.#admin.overlappedMs = this.#nowMs();
     }
-    return wasAlone;
+  }
+
+  #hasAdminOverlapSince(startMs: number): boolean {
+    return this.#admin.overlappedMs >= startMs;
   }
 
   /** Checks that a read or write neither failed nor was slow without an excuse. */
-  #checkCall(node: NodeId, route: string, startMs: number, error: RaftError | null): void {
-    const nowMs = this.#nowMs();
-    const { installed, failed } = this.#lastEventsOf(node);
-    const elapsedMs = Math.round(nowMs - startMs);
+  #checkCall(call: FinishedCall): void {
+    const { snapshotInstallMs, failedCallMs } = this.#lastEventsOf(call.node);
     // Skip the check if an earlier request in the node's session failed, which may fail this one
     // too, or if the node was restoring a snapshot.
-    if (Math.max(failed, installed + this.#recoveryMs) >= startMs) {
+    if (Math.max(failedCallMs, snapshotInstallMs + this.#recoveryMs) >= call.startMs) {
       return;
     }
+    const nowMs = this.#nowMs();
+    this.#checkRetried(call, nowMs);
+    this.#checkServed(call, nowMs);
+  }
 
+  /** Checks that the library did not give up early on a call that was safe to retry. */
+  #checkRetried({ node, route, startMs, error }: FinishedCall, nowMs: number): void {
+    const elapsedMs = Math.round(nowMs - startMs);
     const mustRetry =
       error !== null && retriedCodes.includes(error.code) && (error.definite || route.startsWith('GET'));
     if (mustRetry && elapsedMs < requestTimeoutMs - 1 && this.#isHealthy(node, startMs)) {
@@ -361,11 +396,15 @@ export class AvailabilityMonitor {
       const sentence = `${problem}, although it could be retried for ${requestTimeoutMs} ms`;
       this.#onViolation({ rule: 'spurious-error', nodes: [node], sentence });
     }
+  }
 
+  /** Checks that a serving member answered promptly, unless the load made the call queue. */
+  #checkServed({ node, route, startMs, error }: FinishedCall, nowMs: number): void {
+    const elapsedMs = Math.round(nowMs - startMs);
     const servingSinceMs = this.#servingSinceMs(node);
     const wasAlwaysServing = servingSinceMs <= startMs;
-    const wasLarge = this.#lastLargeMessageMs >= startMs - this.#maxCallLatencyMs;
-    const hasQueued = wasLarge || this.#lastOverloadMs >= startMs;
+    const followsLargeMessage = this.#lastLargeMessageMs >= startMs - this.#maxCallLatencyMs;
+    const hasQueued = followsLargeMessage || this.#lastOverloadMs >= startMs;
     const waitedWhileServingMs = nowMs - Math.max(servingSinceMs, startMs);
     const isLate = !hasQueued && waitedWhileServingMs > this.#maxCallLatencyMs;
     if (error === null) {
@@ -378,7 +417,7 @@ export class AvailabilityMonitor {
     // A request sent before the cluster was stable may have been lost. But after a definite
     // failure, the library should have retried it.
     const hasTimedOutInQueue = hasQueued && elapsedMs >= requestTimeoutMs - 1;
-    const isExpected = hasTimedOutInQueue || (wasLarge && error.code === 'leadership-lost');
+    const isExpected = hasTimedOutInQueue || (followsLargeMessage && error.code === 'leadership-lost');
     if ((wasAlwaysServing && !isExpected) || (isLate && error.definite)) {
       const problem = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`;
       this.#reportWhileStable('spurious-error', node, problem);
@@ -431,7 +470,7 @@ export class AvailabilityMonitor {
       const { role } = state;
       for (const [index, node] of members.entries()) {
         if (isReachable(node)) {
-          this.#checkMember(node, index, state, role);
+          this.#updateMember(node, index, state, role);
         } else {
           this.#lagging.delete(node);
         }
@@ -446,7 +485,7 @@ export class AvailabilityMonitor {
   }
 
   /** Marks a reachable member as serving once it has caught up, and reports it if it is stuck. */
-  #checkMember(node: NodeId, index: number, state: State, role: Leader): void {
+  #updateMember(node: NodeId, index: number, state: State, role: Leader): void {
     const nowMs = this.#nowMs();
     const follower = role.progress[index];
     const match = follower?.match ?? 0;
@@ -515,7 +554,7 @@ export class AvailabilityMonitor {
     return (
       this.#isHealthy(first, sinceMs) &&
       this.#isHealthy(other, sinceMs) &&
-      this.#isHealthy(pairOf(first, other), sinceMs)
+      this.#isHealthy(linkKey(first, other), sinceMs)
     );
   }
 
@@ -524,11 +563,11 @@ export class AvailabilityMonitor {
     const isSettled = (node: NodeId): boolean => {
       const state = this.#states.get(node);
       const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
-      const { configured, installed } = this.#lastEventsOf(node);
+      const { membershipChangeMs, snapshotInstallMs } = this.#lastEventsOf(node);
       return (
         members.includes(first) &&
         members.includes(other) &&
-        Math.max(configured, installed) + this.#recoveryMs < sinceMs
+        Math.max(membershipChangeMs, snapshotInstallMs) + this.#recoveryMs < sinceMs
       );
     };
     return this.#isLinked(first, other, sinceMs) && isSettled(first) && isSettled(other);
@@ -547,9 +586,13 @@ export class AvailabilityMonitor {
     );
   }
 
-  #lastEventsOf(node: NodeId) {
+  #lastEventsOf(node: NodeId): LastEvents {
     const never = Number.NEGATIVE_INFINITY;
-    return getOrCreate(this.#lastEventMs, node, () => ({ configured: never, installed: never, failed: never }));
+    return getOrCreate(this.#lastEvents, node, () => ({
+      membershipChangeMs: never,
+      snapshotInstallMs: never,
+      failedCallMs: never,
+    }));
   }
 }
 
@@ -562,7 +605,7 @@ function progressKey({ match, next, mode }: Progress): string {
 }
 
 /** Returns the key of the link between two nodes, which is the same for both directions. */
-function pairOf(first: NodeId, other: NodeId): string {
+function linkKey(first: NodeId, other: NodeId): string {
   return first < other ? `${first} ${other}` : `${other} ${first}`;
 }
 

@@ -1,3 +1,8 @@
+// Measures which *rare states* a simulated run reaches. They are named situations, not values of
+// the protocol's `State`. Three tables list them by how they are detected: `stepStates` after a
+// protocol step, `restartStates` at a restart, and `otherStates` by code of their own in
+// `StateCoverage`.
+
 import type { NoticeCode } from '../../raft/notices.ts';
 import { isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Event } from '../../raft/protocol/events.ts';
@@ -27,7 +32,7 @@ function onLeader(predicate: (leader: Leader, config: State['config']) => boolea
  * The predicates are grouped by a part of the node's state, such as `log` or `termAndRole` (term
  * and role name). A group is evaluated only after a step that changed that part.
  */
-const rareStates = {
+const stepStates = {
   termAndRole: {
     'split vote: a candidate starts another election': ({ before, after }) =>
       before.role.name === 'candidate' && after.role.name !== 'leader' && after.term > before.term,
@@ -102,11 +107,11 @@ const rareStates = {
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, IsReached>>>>;
 
-type StateCategory = keyof typeof rareStates;
+type StatePart = keyof typeof stepStates;
 
 /** The name of a rarely reached Raft scenario, which doubles as its display text. */
 export type RareState =
-  | { [P in StateCategory]: keyof (typeof rareStates)[P] }[StateCategory]
+  | { [P in StatePart]: keyof (typeof stepStates)[P] }[StatePart]
   | keyof typeof restartStates
   | (typeof otherStates)[keyof typeof otherStates];
 
@@ -135,7 +140,7 @@ const otherStates = {
 } as const;
 
 export const allRareStates = [
-  ...Object.values(rareStates).flatMap((states) => Object.keys(states)),
+  ...Object.values(stepStates).flatMap((states) => Object.keys(states)),
   ...Object.keys(restartStates),
   ...Object.values(otherStates),
 ] as readonly RareState[];
@@ -148,9 +153,9 @@ export class StateCoverage {
    * `recovering` until the node's first protocol step.
    */
   readonly #tornWriteIndexes = new Map<NodeId, number | 'recovering'>();
-  /** The rare Raft scenarios (coverage targets) that no node has reached yet. */
-  readonly #unreached = Object.entries(rareStates).map(([part, states]) => ({
-    part: part as StateCategory,
+  /** The `stepStates` that no node has reached yet. */
+  readonly #unreached = Object.entries(stepStates).map(([part, states]) => ({
+    part: part as StatePart,
     states: new Map(Object.entries<IsReached>(states) as [RareState, IsReached][]),
   }));
 
@@ -224,7 +229,7 @@ export class StateCoverage {
   }
 }
 
-function isChanged(part: StateCategory, before: State, after: State): boolean {
+function isChanged(part: StatePart, before: State, after: State): boolean {
   if (part === 'termAndRole') {
     return after.term !== before.term || after.role.name !== before.role.name;
   }
@@ -248,6 +253,7 @@ function isRestored({ before, after }: NodeStep): boolean {
   return after.logStart.index > before.log.last && before.log.last > 0;
 }
 
+/** How much of a snapshot the node has received so far, or 0 if it is receiving none. */
 function receivedBytes(role: Role): number {
   return role.name === 'follower' || role.name === 'pre-candidate' ? (role.receiving?.received ?? 0) : 0;
 }

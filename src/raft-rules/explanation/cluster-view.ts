@@ -1,3 +1,9 @@
+// Replays the nodes' traces (trace.ts) into one picture of the cluster, so that an explanation can
+// compare what a node does with what the others have stored at that moment.
+//
+// The picture is *exact* in a simulation. Real nodes have skewed clocks, and lose their last trace
+// lines when they are killed, so there the view gives them the benefit of the doubt.
+
 import type {
   AppendTrace,
   MembersTrace,
@@ -58,7 +64,7 @@ export class ClusterView {
    * This serves as proof that the follower has an entry. With clock skew, the follower's own trace
    * may show the entry being stored only after the leader received the acknowledgement.
    */
-  readonly #accepted = new Map<string, { readonly term: number; readonly index: number }>();
+  readonly #acknowledgements = new Map<string, { readonly term: number; readonly index: number }>();
   readonly isExact: boolean;
 
   /** `isExact` is true if all timestamps come from a single clock, as in a simulation. */
@@ -82,7 +88,7 @@ export class ClusterView {
    */
   replicasOf(index: number, term: number): string[] {
     const hasEntry = ({ name, log, durable, commit }: NodeView): boolean => {
-      const acknowledgedIndex = this.#accepted.get(name)?.index ?? 0;
+      const acknowledgedIndex = this.#acknowledgements.get(name)?.index ?? 0;
       if (!this.isExact && acknowledgedIndex >= index) {
         return true;
       }
@@ -118,9 +124,9 @@ export class ClusterView {
       case 'start':
         node.role = 'follower';
         node.pendingSnapshot = null;
-        for (const collection of [node.lastResponseNs, node.votesFor, node.prevotesFor]) {
-          collection.clear();
-        }
+        node.lastResponseNs.clear();
+        node.votesFor.clear();
+        node.prevotesFor.clear();
         return;
       case 'recovered':
         this.#recover(node, event);
@@ -179,7 +185,7 @@ export class ClusterView {
       node.lastResponseNs.set(event.from, event.time);
     }
     if (event.kind === 'append-accepted') {
-      this.#accept(event.from, event.term, event.index ?? 0);
+      this.#recordAcknowledgement(event.from, event.term, event.index ?? 0);
     }
 
     if (event.kind === 'vote' && event.granted === true) {
@@ -196,10 +202,10 @@ export class ClusterView {
     }
   }
 
-  #accept(node: string, term: number, index: number): void {
-    const before = this.#accepted.get(node);
+  #recordAcknowledgement(node: string, term: number, index: number): void {
+    const before = this.#acknowledgements.get(node);
     if (before?.term !== term || before.index < index) {
-      this.#accepted.set(node, { term, index });
+      this.#acknowledgements.set(node, { term, index });
     }
   }
 
@@ -227,18 +233,23 @@ export class ClusterView {
    */
   #recover(node: NodeView, { term, votedFor, index: last, snapshot, terms }: RecoveredTrace): void {
     truncate(node, last);
-    Object.assign(node, { term, last, durable: last, commit: snapshot, matchedIndex: 0 });
+    node.term = term;
+    node.last = last;
+    node.durable = last;
+    node.commit = snapshot;
+    node.matchedIndex = 0;
     if (votedFor && !node.votes.has(term)) {
       node.votes.set(term, votedFor);
     }
 
-    // Each item of `terms` begins a run of entries with the same term.
+    // Each item of `terms` begins a run of entries with the same term. For example,
+    // `[[1, 2], [5, 3]]` means that entries 1 to 4 have term 2, and the rest term 3.
     const oldestKept = Math.max(1, last - maxEntries + 1);
     for (const [run, [runStart, entryTerm]] of terms.entries()) {
       const nextRunStart = terms[run + 1]?.[0] ?? last + 1;
       for (let index = Math.max(runStart, oldestKept); index < nextRunStart; index++) {
         if (node.log.get(index)?.term !== entryTerm) {
-          node.log.set(index, this.#entry(index, entryTerm));
+          node.log.set(index, this.#findEntry(index, entryTerm));
         }
       }
     }
@@ -248,7 +259,7 @@ export class ClusterView {
    * Returns the entry with this index and term from any node that has it. A `recovered` trace line
    * contains only the entries' terms.
    */
-  #entry(index: number, term: number): TracedEntry {
+  #findEntry(index: number, term: number): TracedEntry {
     const replica = this.nodes.find(({ log }) => log.get(index)?.term === term);
     return replica?.log.get(index) ?? { term, summary: 'recovered from disk' };
   }

@@ -105,6 +105,8 @@ export class RaftExplainer implements TraceExplainer {
    * Describes what is wrong with an operation that was acknowledged to a client, or returns an
    * empty string. A write's entries must be durable on a majority of nodes. A read must see
    * everything committed before it began.
+   *
+   * Also remembers the acknowledged entries, so that a later truncation can be reported as a loss.
    */
   describeConflict(pair: Pair): string {
     const { invocation, completion } = pair;
@@ -112,8 +114,9 @@ export class RaftExplainer implements TraceExplainer {
     // A retry after a leader change can put one request in the log several times. Treat the copies
     // that a majority holds as the ones acknowledged to the client. If there is no such copy, use
     // them all.
-    const replicated = entries.filter(({ index, term }) => this.#context.describeMissingQuorum(index, term) === '');
-    for (const { index, term } of replicated.length > 0 ? replicated : entries) {
+    const replicated = entries.filter(({ index, term }) => this.#isOnMajority(index, term));
+    const acknowledged = replicated.length > 0 ? replicated : entries;
+    for (const { index, term } of acknowledged) {
       this.#acknowledged.set(`${index} ${term}`, pair);
     }
 
@@ -130,6 +133,10 @@ export class RaftExplainer implements TraceExplainer {
       return '';
     }
     return this.#context.describeMissingQuorum(firstCopy.index, firstCopy.term);
+  }
+
+  #isOnMajority(index: number, term: number): boolean {
+    return this.#context.describeMissingQuorum(index, term) === '';
   }
 
   /** Reports the messages that never arrived. */
@@ -177,6 +184,7 @@ export class RaftExplainer implements TraceExplainer {
 
   #explainRestart({ name, durable }: NodeView, { boot, term, index, snapshot }: RecoveredTrace): void {
     if (boot === 1) {
+      // The first start is not a restart.
       return;
     }
     const violation = durable > index ? `, although entry ${durable} was durable` : '';

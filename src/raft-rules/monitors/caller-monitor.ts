@@ -5,6 +5,10 @@
 // - a read sees all earlier commits, and comes from a leader that has confirmed its leadership;
 // - no request is forgotten without a response;
 // - a node compacts only what its application has saved, and stops if the application fails.
+//
+// A *position* numbers the delivered messages from 1, whereas an *index* numbers all log entries. A
+// message is recognized by its *fingerprint*, a hash of its payload, or by its *stamp*, a session
+// ID and sequence number. An *incarnation* is the life of a node from one start to the next.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
@@ -30,15 +34,37 @@ import type { ObservedStep } from './step-monitor.ts';
 /** How often a node's waiting requests are looked up in its state. */
 const stepsPerDropCheck = 16;
 
+/** State tracked for a node since it last started. */
+interface Incarnation {
+  /** Counts the steps with waiting requests, for `stepsPerDropCheck`. */
+  steps: number;
+  /**
+   * The highest request ID that the node has used so far, and the highest before its last restart.
+   */
+  highestId: number;
+  readonly highestIdBeforeRestart: number;
+  /** Unanswered requests from the node's callers. */
+  readonly waiting: Set<number>;
+  /**
+   * The reads that this node received as leader, keyed by originating node and request ID. Each has
+   * two arrival times: `logicalTime` on the monitor's logical clock, and `nowMs` on this node's
+   * clock.
+   */
+  readonly reads: Map<string, { readonly logicalTime: number; readonly nowMs: number }>;
+}
+
+interface Application {
+  /** The position of the last message that it has saved. */
+  persistedPosition: number;
+  /** Whether it has failed since its node started. */
+  hasFailed: boolean;
+}
+
 /** Checks the Raft library's responses to its callers against what the nodes actually do. */
 export class CallerMonitor {
   readonly #check: (violation: RuleViolation | null) => void;
   readonly #incarnations = new Map<NodeId, Incarnation>();
-  /**
-   * For each node, the last message position that its application has saved, and whether the
-   * application has failed since the node started.
-   */
-  readonly #applications = new Map<NodeId, { persistedPosition: number; hasFailed: boolean }>();
+  readonly #applications = new Map<NodeId, Application>();
   /**
    * When each node last sent a response to a leader, keyed first by that leader and its term, then
    * by the responding node. Times are logical: they come from a counter of observed steps and
@@ -91,14 +117,14 @@ export class CallerMonitor {
     this.#incarnations.set(node, {
       steps: 0,
       highestId,
-      highestIdBefore: highestId,
+      highestIdBeforeRestart: highestId,
       waiting: new Set(),
       reads: new Map(),
     });
   }
 
   stepped(node: NodeId, step: ObservedStep): void {
-    const { before, after } = step;
+    const { after } = step;
     const incarnation = this.#incarnations.get(node);
     if (incarnation === undefined) {
       return;
@@ -112,14 +138,15 @@ export class CallerMonitor {
     const reason = stuckReason(after);
     if (reason !== null) {
       this.#check(stuckRequestViolation(node, reason));
-    } else if (this.#hasDroppedRequest(incarnation, before, after)) {
-      this.#check(stuckRequestViolation(node, 'the node dropped it'));
+    } else {
+      this.#checkDroppedRequests(node, incarnation, step);
     }
   }
 
   /** Records the requests and reads that reach the node, and checks its new snapshots. */
   #trackEvents(node: NodeId, incarnation: Incarnation, { before, events }: ObservedStep): void {
-    const logicalTime = ++this.#logicalTime;
+    this.#logicalTime++;
+    const logicalTime = this.#logicalTime;
     for (const event of events) {
       if (event.type === 'request') {
         for (const { requestId } of event.requests) {
@@ -134,10 +161,10 @@ export class CallerMonitor {
       } else if (event.type === 'read') {
         this.#trackRequest(node, incarnation, event.requestId);
         if (before.role.name === 'leader') {
-          incarnation.reads.set(`${node} ${event.requestId}`, { logicalTime, nowMs: event.nowMs });
+          incarnation.reads.set(readKey(node, event.requestId), { logicalTime, nowMs: event.nowMs });
         }
       } else if (event.type === 'receive' && event.message.kind === 'forward-read') {
-        incarnation.reads.set(`${event.from} ${event.message.requestId}`, { logicalTime, nowMs: event.nowMs });
+        incarnation.reads.set(readKey(event.from, event.message.requestId), { logicalTime, nowMs: event.nowMs });
       }
     }
   }
@@ -152,16 +179,18 @@ export class CallerMonitor {
         }
       } else if (effect.type === 'reply') {
         incarnation.waiting.delete(effect.requestId);
-        this.#checkReadCompletion(incarnation, { key: `${node} ${effect.requestId}`, isServed: effect.reply.ok }, step);
+        const read = { key: readKey(node, effect.requestId), isServed: effect.reply.ok };
+        this.#checkReadCompletion(incarnation, read, step);
       } else if (effect.type === 'send' && effect.message.kind === 'read-index') {
         const { requestId, index } = effect.message;
-        this.#checkReadCompletion(incarnation, { key: `${effect.to} ${requestId}`, isServed: index !== null }, step);
+        const read = { key: readKey(effect.to, requestId), isServed: index !== null };
+        this.#checkReadCompletion(incarnation, read, step);
       }
     }
   }
 
   #trackRequest(node: NodeId, incarnation: Incarnation, requestId: number): void {
-    this.#check(checkRequestIdUnique(node, requestId, incarnation.highestIdBefore));
+    this.#check(checkRequestIdUnique(node, requestId, incarnation.highestIdBeforeRestart));
     incarnation.highestId = Math.max(incarnation.highestId, requestId);
     incarnation.waiting.add(requestId);
   }
@@ -171,7 +200,8 @@ export class CallerMonitor {
     if (event !== 'send' || !(kind === 'append-accepted' || kind === 'append-rejected' || kind === 'snapshot-ack')) {
       return;
     }
-    getOrCreate(this.#responseTimes, `${to} ${term}`, () => new Map()).set(from, ++this.#logicalTime);
+    this.#logicalTime++;
+    getOrCreate(this.#responseTimes, leaderKey(to, term), () => new Map()).set(from, this.#logicalTime);
     this.#latestTerm = Math.max(this.#latestTerm, term);
   }
 
@@ -234,7 +264,7 @@ export class CallerMonitor {
     application.persistedPosition = Math.max(application.persistedPosition, position);
   }
 
-  #applicationOf(node: NodeId): { persistedPosition: number; hasFailed: boolean } {
+  #applicationOf(node: NodeId): Application {
     return getOrCreate(this.#applications, node, () => ({ persistedPosition: 0, hasFailed: false }));
   }
 
@@ -300,31 +330,40 @@ export class CallerMonitor {
       return;
     }
 
-    const responses = [...(this.#responseTimes.get(`${config.id} ${term}`) ?? [])];
+    const responses = [...(this.#responseTimes.get(leaderKey(config.id, term)) ?? [])];
     const responders = responses.filter(([, last]) => last > arrival.logicalTime).map(([other]) => other);
     this.#check(checkReadQuorum(config.id, term, [config.id, ...responders], [before, after].map(latestConfiguration)));
   }
 
   /**
-   * Whether the node has forgotten a request whose caller is still waiting. The check is expensive,
-   * so most steps skip it. Checking occasionally is enough, because a forgotten request stays
-   * forgotten.
+   * Reports a node that has forgotten a request whose caller is still waiting. The check is
+   * expensive, so most steps skip it. That is enough, because a forgotten request stays forgotten.
    */
-  #hasDroppedRequest(incarnation: Incarnation, before: State, after: State): boolean {
-    const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
+  #checkDroppedRequests(node: NodeId, incarnation: Incarnation, { before, after }: ObservedStep): void {
     if (incarnation.waiting.size === 0) {
-      return false;
+      return;
     }
+    const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
     if (!hasNewTermOrRole) {
       incarnation.steps++;
       if (incarnation.steps % stepsPerDropCheck !== 0) {
-        return false;
+        return;
       }
     }
 
     const tracked = trackedRequests(after);
-    return [...incarnation.waiting].some((requestId) => !tracked.has(requestId));
+    if ([...incarnation.waiting].some((requestId) => !tracked.has(requestId))) {
+      this.#check(stuckRequestViolation(node, 'the node dropped it'));
+    }
   }
+}
+
+function readKey(origin: NodeId, requestId: number): string {
+  return `${origin} ${requestId}`;
+}
+
+function leaderKey(leader: NodeId, term: number): string {
+  return `${leader} ${term}`;
 }
 
 function hasLeaseAt({ role }: State, timeMs: number): boolean {
@@ -345,24 +384,6 @@ function stuckReason({ role, waitingReads, commitIndex }: State): string | null 
     return null;
   }
   return role.confirmedRound === role.round ? 'its read needs a quorum, but no heartbeat round is in progress' : null;
-}
-
-/** State tracked for a node since it last started. */
-interface Incarnation {
-  steps: number;
-  /**
-   * The highest request ID that the node has used so far, and the highest before its last restart.
-   */
-  highestId: number;
-  readonly highestIdBefore: number;
-  /** Unanswered requests from the node's callers. */
-  readonly waiting: Set<number>;
-  /**
-   * The reads that this node received as leader, keyed by originating node and request ID. Each has
-   * two arrival times: `logicalTime` on the monitor's logical clock, and `nowMs` on this node's
-   * clock.
-   */
-  readonly reads: Map<string, { readonly logicalTime: number; readonly nowMs: number }>;
 }
 
 /**

@@ -1,3 +1,10 @@
+// Watches the steps of one node. A *step* turns a state (`before`) and some events into a new state
+// (`after`) and effects. An *incarnation* is the life of a node from one start to the nextToCommit.
+// A *quorum check* is a leader's election timeout, at which it must have heard from a majority.
+//
+// The monitor counts votes and responses itself, and reports a node that fails to act on them, or
+// acts without them.
+
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
@@ -18,7 +25,7 @@ export function hasMajority(configuration: Configuration, nodes: Iterable<NodeId
  */
 export class LivenessMonitor {
   readonly #node: NodeId;
-  readonly #check: (violation: RuleViolation) => void;
+  readonly #onViolation: (violation: RuleViolation) => void;
   /**
    * The last time that a leader was heard, on the node's clock. Null after an election timeout.
    */
@@ -37,9 +44,9 @@ export class LivenessMonitor {
   readonly #responders = new Set<NodeId>();
   #failedQuorumChecks = 0;
 
-  constructor(node: NodeId, check: (violation: RuleViolation) => void) {
+  constructor(node: NodeId, onViolation: (violation: RuleViolation) => void) {
     this.#node = node;
-    this.#check = check;
+    this.#onViolation = onViolation;
   }
 
   stepped(step: ObservedStep): void {
@@ -119,7 +126,7 @@ export class LivenessMonitor {
 
   #checkReaction(event: Event, step: ObservedStep): void {
     if (event.type === 'timeout' && event.timer === 'election') {
-      this.#checkLeaderTimeout(step);
+      this.#onQuorumCheck(step);
     }
     if (event.type !== 'receive') {
       return;
@@ -166,7 +173,7 @@ export class LivenessMonitor {
   }
 
   /** Checks that a leader steps down at its timeout if, and only if, it has lost its majority. */
-  #checkLeaderTimeout({ before, after }: ObservedStep): void {
+  #onQuorumCheck({ before, after }: ObservedStep): void {
     if (before.role.name !== 'leader') {
       return;
     }
@@ -207,7 +214,9 @@ export class LivenessMonitor {
     }
 
     const isTransfer = events.some((event) => event.type === 'receive' && event.message.kind === 'timeout-now');
-    if (after.term > before.term && config.preVote && !hasPrevotes && !isTransfer && events.length === 1) {
+    const startsElection = after.term > before.term;
+    const needsPrevotes = config.preVote && !isTransfer;
+    if (startsElection && needsPrevotes && !hasPrevotes && events.length === 1) {
       this.#report('spurious-election', after, 'starts an election without a majority of pre-votes');
     }
   }
@@ -230,16 +239,20 @@ export class LivenessMonitor {
   #checkLeader(state: State, role: Leader): void {
     const { commitIndex, log, configurations } = state;
     const members = latestConfiguration(state);
-    const ahead = role.progress.findIndex(({ round }) => round > role.round);
-    if (ahead >= 0) {
-      const problem = `counts a response from ${members[ahead]?.id} for a heartbeat round that has not begun`;
+    const memberAhead = role.progress.findIndex(({ round }) => round > role.round);
+    if (memberAhead >= 0) {
+      const problem = `counts a response from ${members[memberAhead]?.id} for a heartbeat round that has not begun`;
       this.#report('current-term', state, problem);
     }
 
     // This is the first entry that the leader could commit by counting the current members.
-    const next = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)!.index);
-    if (next <= log.last && hasMajority(members, replicasAt(state, role, next))) {
-      this.#report('stalled', state, `does not commit entry ${next}, although it knows that a majority has stored it`);
+    const nextToCommit = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)!.index);
+    if (nextToCommit <= log.last && hasMajority(members, replicasAt(state, role, nextToCommit))) {
+      this.#report(
+        'stalled',
+        state,
+        `does not commit entry ${nextToCommit}, although it knows that a majority has stored it`,
+      );
     }
     if (commitIndex >= log.last) {
       this.#checkIdleLeader(state, role);
@@ -289,7 +302,7 @@ export class LivenessMonitor {
   }
 
   #report(rule: RuleViolation['rule'], { term }: State, problem: string): void {
-    this.#check({ rule, nodes: [this.#node], sentence: `in term ${term}, ${this.#node} ${problem}`, term });
+    this.#onViolation({ rule, nodes: [this.#node], sentence: `in term ${term}, ${this.#node} ${problem}`, term });
   }
 }
 

@@ -1,3 +1,9 @@
+// A node's *trace* is a file with one line for each of its protocol events (trace.ts). One *step*
+// of the protocol may write several lines. A *boot* is one life of the node's process.
+//
+// The monitor rebuilds each node's state as a `TracedNode`. It checks the rules about a single node
+// itself, and passes the facts on which all nodes must agree to `ProtocolHistory`.
+
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { ProtocolHistory } from '../facts.ts';
 import { checkAckInLog, checkAcknowledgedRetained, checkCommitQuorum, checkDurableLog } from '../invariants.ts';
@@ -16,6 +22,41 @@ import { TracedLog } from './traced-log.ts';
 
 /** Boots are numbered from 1, so no line matches a node with this one, and none is checked. */
 const suspendedBoot = 0;
+
+/** A node's state, reconstructed from its own trace. */
+interface TracedNode {
+  readonly name: string;
+  /**
+   * The node's current boot number, starting at 1. Set to 0 after a gap in the trace, which
+   * suspends checking until the node restarts.
+   */
+  boot: number;
+  term: number;
+  isLeader: boolean;
+  /**
+   * Whether the node has just been elected and its first entry as leader has not yet appeared in
+   * the trace.
+   */
+  hasUncheckedElection: boolean;
+  readonly log: TracedLog;
+  /**
+   * `members` is the membership before the latest step, and `newMembers` is the membership after
+   * it.
+   */
+  members: readonly TracedMember[];
+  newMembers: readonly TracedMember[];
+  durableIndex: number;
+  commitIndex: number;
+  /** For a leader, the last entry that each follower has acknowledged. */
+  readonly followerMatches: Map<string, number>;
+  /** The last vote that the node sent to another node. A vote is persisted before it is sent. */
+  vote: { readonly votedFor: string; readonly term: number } | null;
+  /**
+   * The last entry that the node acknowledged to a leader, in the most recent term in which it
+   * acknowledged any.
+   */
+  acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null;
+}
 
 /**
  * Detects Raft rule violations in the nodes' traces.
@@ -76,7 +117,7 @@ export class TraceMonitor {
         this.#onTruncate(node, event.index);
         return;
       case 'durable':
-        node.durable = event.index;
+        node.durableIndex = event.index;
         return;
       case 'commit':
         this.#onCommit(node, event);
@@ -117,9 +158,9 @@ export class TraceMonitor {
       newMembers: members,
       isLeader: false,
       hasUncheckedElection: false,
-      durable: index,
-      commit: log.start,
-      accepted: new Map(),
+      durableIndex: index,
+      commitIndex: log.start,
+      followerMatches: new Map(),
       // What the node has promised to others still holds after a restart.
       vote: before?.vote ?? null,
       acknowledged: before?.acknowledged ?? null,
@@ -127,6 +168,7 @@ export class TraceMonitor {
     this.#nodes.set(name, node);
 
     for (const { index: entryIndex, members: configured } of configurations) {
+      // The initial members are not in the log, and are traced with index 0.
       if (entryIndex === 0) {
         this.#history.recordInitialMembers(configured);
       } else if (entryIndex > log.start) {
@@ -152,7 +194,7 @@ export class TraceMonitor {
     // Skip the log comparison if the recovered log starts after the old commit index. The node then
     // restarted from a leader's snapshot, which it had stored but not yet installed. That snapshot
     // legitimately replaces the log.
-    if (log.start > before.commit) {
+    if (log.start > before.commitIndex) {
       return;
     }
 
@@ -161,8 +203,8 @@ export class TraceMonitor {
     // stored them as leader, in the term in which it restarts. After a term change, a new leader
     // may have replaced them, and the trace lines showing this may be lost.
     const acknowledgedTo = acknowledged?.term === term ? acknowledged.match : 0;
-    const storedAsLeader = before.isLeader && before.term === term ? before.durable : 0;
-    const stored = Math.max(Math.min(before.durable, before.commit), acknowledgedTo, storedAsLeader);
+    const storedAsLeader = before.isLeader && before.term === term ? before.durableIndex : 0;
+    const stored = Math.max(Math.min(before.durableIndex, before.commitIndex), acknowledgedTo, storedAsLeader);
     this.#history.check(checkDurableLog(name, stored, before.log, log));
   }
 
@@ -175,7 +217,7 @@ export class TraceMonitor {
       node.hasUncheckedElection = true;
     }
     if (term !== node.term) {
-      node.accepted.clear();
+      node.followerMatches.clear();
     }
     node.isLeader = isLeader;
     node.term = term;
@@ -184,7 +226,9 @@ export class TraceMonitor {
   #onAppend(node: TracedNode, { index, entries }: AppendTrace): void {
     const { log, name, term } = node;
     if (index !== log.last + 1) {
-      this.markGap(name, true);
+      // The lines of earlier entries are missing.
+      this.incompleteNodes.add(name);
+      node.boot = suspendedBoot;
       return;
     }
     for (const [offset, entry] of entries.entries()) {
@@ -219,25 +263,25 @@ export class TraceMonitor {
   }
 
   #onCommit(node: TracedNode, { commitIndex, term, position }: CommitTrace): void {
-    const { name, log, accepted, durable, members, newMembers } = node;
+    const { name, log, followerMatches, durableIndex, members, newMembers } = node;
     // Check for a majority only if the entry is from the leader's own term, because a leader
     // commits no other entries by counting replicas. If the entry is older, the node committed it
     // as a follower and was elected later in the same step.
     if (node.isLeader && log.termAt(commitIndex) === term && newMembers.length > 0) {
-      const replicas = [...accepted].filter(([, match]) => match >= commitIndex).map(([id]) => id);
-      if (durable >= commitIndex) {
+      const replicas = [...followerMatches].filter(([, match]) => match >= commitIndex).map(([id]) => id);
+      if (durableIndex >= commitIndex) {
         replicas.push(name);
       }
       this.#history.check(checkCommitQuorum(name, commitIndex, term, replicas, [members, newMembers]));
     }
 
-    for (let index = Math.max(node.commit, log.start) + 1; index <= commitIndex; index++) {
+    for (let index = Math.max(node.commitIndex, log.start) + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
       if (entry !== undefined) {
         this.#history.recordCommit(name, index, entry, term);
       }
     }
-    node.commit = commitIndex;
+    node.commitIndex = commitIndex;
     this.#history.recordDelivery(name, commitIndex, position);
   }
 
@@ -245,14 +289,15 @@ export class TraceMonitor {
     const { log, name } = node;
     if (installed) {
       log.installSnapshot(index, term);
-      node.commit = Math.max(node.commit, index);
+      node.commitIndex = Math.max(node.commitIndex, index);
     }
     this.#history.recordSnapshot(name, index, term, members);
     this.#history.recordDelivery(name, index, position);
 
-    if (index <= node.commit) {
+    if (index <= node.commitIndex) {
       log.compact(index);
     }
+    // The history may forget the entries that no node has in its log any more.
     const logStarts = Array.from(this.#nodes.values(), (other) => other.log.start);
     this.#history.compact(Math.min(...logStarts));
   }
@@ -260,8 +305,8 @@ export class TraceMonitor {
   #onReceive(node: TracedNode, { kind, term, from, index }: MessageTrace): void {
     if (kind === 'append-accepted' && term === node.term) {
       // Responses may arrive out of order, so keep the highest index. Index 0 is no entry.
-      const highestSoFar = node.accepted.get(from) ?? 0;
-      node.accepted.set(from, Math.max(highestSoFar, index ?? 0));
+      const highestSoFar = node.followerMatches.get(from) ?? 0;
+      node.followerMatches.set(from, Math.max(highestSoFar, index ?? 0));
     }
   }
 
@@ -281,41 +326,6 @@ export class TraceMonitor {
       node.acknowledged = { leader: to, match, term };
     }
   }
-}
-
-/** A node's state, reconstructed from its own trace. */
-interface TracedNode {
-  readonly name: string;
-  /**
-   * The node's current boot number, starting at 1. Set to 0 after a gap in the trace, which
-   * suspends checking until the node restarts.
-   */
-  boot: number;
-  term: number;
-  isLeader: boolean;
-  /**
-   * Whether the node has just been elected and its first entry as leader has not yet appeared in
-   * the trace.
-   */
-  hasUncheckedElection: boolean;
-  readonly log: TracedLog;
-  /**
-   * `members` is the membership before the latest step, and `newMembers` is the membership after
-   * it.
-   */
-  members: readonly TracedMember[];
-  newMembers: readonly TracedMember[];
-  durable: number;
-  commit: number;
-  /** For a leader, the last entry that each follower has acknowledged. */
-  readonly accepted: Map<string, number>;
-  /** The last vote that the node sent to another node. A vote is persisted before it is sent. */
-  vote: { readonly votedFor: string; readonly term: number } | null;
-  /**
-   * The last entry that the node acknowledged to a leader, in the most recent term in which it
-   * acknowledged any.
-   */
-  acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null;
 }
 
 const entryKind = {

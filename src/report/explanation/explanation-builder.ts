@@ -4,6 +4,10 @@
 //
 // There are usually more steps than fit, so each has a priority, of which 1 is the most important.
 // choose-steps.ts selects by it.
+//
+// The *focus* is the anomaly to explain, and the time `untilNs` at which its explanation ends. A
+// step is *cited* if it directly concerns that anomaly, and a *violation* if a node misbehaves in
+// it.
 
 import { truncateText } from '../../base/format.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';
@@ -34,7 +38,7 @@ const stoppingFaults = ['kill', 'power', 'delete-pod'];
 export class ExplanationBuilder {
   readonly #steps: ExplanationStep[] = [];
   readonly #focus: AnomalyFocus;
-  readonly #traces: TraceExplainer | undefined;
+  readonly #traceExplainer: TraceExplainer | undefined;
   readonly #activeFaults = new Map<number, FaultRecord>();
   /** The time of each crash that no sign of life has followed, by node. */
   readonly #crashedNs = new Map<string, number>();
@@ -42,15 +46,24 @@ export class ExplanationBuilder {
   #nowNs = 0;
   #isPastAnomaly = false;
 
-  /** `explain` returns undefined if the run has no traces. */
-  constructor(focus: AnomalyFocus, explain: (addStep: (step: ExplanationStep) => void) => TraceExplainer | undefined) {
+  /** `createExplainer` returns undefined if the run has no traces. */
+  constructor(
+    focus: AnomalyFocus,
+    createExplainer: (addStep: (step: ExplanationStep) => void) => TraceExplainer | undefined,
+  ) {
     this.#focus = focus;
-    this.#traces = explain((step) => (this.#isPastAnomaly ? this.#addOutstanding(step) : this.#addStep(step)));
+    this.#traceExplainer = createExplainer((step) => {
+      if (this.#isPastAnomaly) {
+        this.#addStepPastAnomaly(step);
+      } else {
+        this.#addStep(step);
+      }
+    });
   }
 
   addTraceEvent(timeNs: number, event: TracedEvent): void {
     this.#nowNs = timeNs;
-    this.#traces?.addEvent(timeNs, event);
+    this.#traceExplainer?.addEvent(timeNs, event);
   }
 
   /** Adds the start of a fault to the explanation. `index` is the fault's index in the results. */
@@ -68,7 +81,7 @@ export class ExplanationBuilder {
     this.#activeFaults.delete(index);
     if (nemesis === 'power') {
       for (const node of hit) {
-        this.#traces?.addPowerLoss?.(node);
+        this.#traceExplainer?.addPowerLoss?.(node);
       }
     }
     const kind = stoppingFaults.includes(nemesis) ? 'start' : 'event';
@@ -145,17 +158,23 @@ export class ExplanationBuilder {
 
   /** Adds a response to a client. It is a violation if it contradicts the traces, or is stale. */
   addCompletion(pair: Pair): void {
-    const { invocation, completion } = pair;
-    // The traces may show that another node responded than the one that got the request.
-    const node = completion?.type === 'ok' ? this.#traces?.findResponder?.(pair) : undefined;
-    const answered = completion && node !== undefined ? { invocation, completion: { ...completion, node } } : pair;
-    const step = responseStep(answered, this.#focus.anomaly);
+    const step = responseStep(this.#withTracedResponder(pair), this.#focus.anomaly);
     this.#nowNs = Math.max(this.#nowNs, step.timeNs);
 
     // The conflict is a clause that continues the step's text. It is empty if there is none.
-    const isOk = completion?.type === 'ok';
-    const conflict = isOk ? this.#traces?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
+    const isOk = pair.completion?.type === 'ok';
+    const conflict = isOk ? this.#traceExplainer?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
     this.#addStep({ ...step, text: step.text + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
+  }
+
+  /** The traces may show that another node responded than the one that got the request. */
+  #withTracedResponder(pair: Pair): Pair {
+    const { invocation, completion } = pair;
+    if (completion?.type !== 'ok') {
+      return pair;
+    }
+    const node = this.#traceExplainer?.findResponder?.(pair);
+    return node === undefined ? pair : { invocation, completion: { ...completion, node } };
   }
 
   /**
@@ -184,7 +203,7 @@ export class ExplanationBuilder {
   finish({ isComplete = true } = {}): readonly ExplanationStep[] {
     // Finishing the traces adds the steps for messages that have not arrived.
     const firstOutstanding = this.#steps.length;
-    this.#traces?.finish(this.#nowNs);
+    this.#traceExplainer?.finish(this.#nowNs);
     const caveat = isComplete ? '' : `, unless it arrived after ${formatTime(this.#nowNs)}`;
     return this.#steps
       .map((step, index) =>
@@ -220,7 +239,7 @@ export class ExplanationBuilder {
   }
 
   /** Of the steps that are reported after the anomaly, keeps those that began before it. */
-  #addOutstanding(step: ExplanationStep): void {
+  #addStepPastAnomaly(step: ExplanationStep): void {
     const { timeNs, sentNs = timeNs, kind, text } = step;
     if (sentNs > this.#focus.untilNs) {
       return;
@@ -239,6 +258,7 @@ export class ExplanationBuilder {
    */
   #addStep(step: ExplanationStep): void {
     const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = step;
+    // A restart needs no further sign of life. Without one, a sent message is such a sign.
     if (kind === 'start') {
       for (const node of nodes) {
         this.#crashedNs.delete(node);

@@ -5,7 +5,8 @@
 // - The view of the whole run has as many steps as fit in the page (run-steps.ts).
 //
 // Traces can be very large, so they are read once, and each line is fed to the builders of all
-// views.
+// views. Each view has a *focus*, which says what it is about and when it ends, and a `ViewFeed`,
+// which interleaves the history's events with the trace lines.
 
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
@@ -29,6 +30,8 @@ const maxClockSkewNs = 50e6;
  * takes about a second.
  */
 const maxExtraLines = 250_000;
+/** After this many trace lines, the steps of the whole run are handed to the sampler. */
+const linesPerBatch = 10_000;
 
 /**
  * Explains a run's first findings and samples the steps of the whole run, all in one pass over the
@@ -49,6 +52,8 @@ export async function readDiagram(
   // Nodes that trace their roles tell more than the status requests do.
   const tracesRoles = traces !== undefined && observer?.summarize !== undefined;
   const events = runEvents(run, pairs).concat(tracesRoles ? [] : roleEvents(run));
+
+  // In a simulation, all times come from one clock.
   const isExact = test.options.backend === 'sim';
   const createFeed = (focus: AnomalyFocus): ViewFeed => {
     const builder = new ExplanationBuilder(focus, (addStep) => {
@@ -60,6 +65,7 @@ export async function readDiagram(
     return new ViewFeed(focus, builder, events, isExact ? 0 : maxClockSkewNs);
   };
 
+  // Each finding is explained by its first anomaly.
   const findings = results.findings.slice(0, maxExplanations);
   const exampleIndices = findings.flatMap(({ anomalies }) => anomalies.slice(0, 1));
   const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
@@ -73,7 +79,7 @@ export async function readDiagram(
 
   sampler.add(wholeRun.finish({ isComplete }));
   sampler.addOperations(pairs);
-  // Only the first failure has a point of no return.
+  // Only the first failure has a point of no return, after which it was all but inevitable.
   const explanations = explained.map((feed, index) =>
     chooseSteps(feed.finish({ isComplete }), feed.focus, index === 0 ? test.noReturn : undefined),
   );
@@ -112,7 +118,7 @@ async function feedTraces(
       extraLines++;
     }
     // The sampler keeps a bounded number of steps, but the builder would keep them all.
-    if (count % 10_000 === 0) {
+    if (count % linesPerBatch === 0) {
       sampler.add(wholeRun.builder.takeSteps());
     }
   }
@@ -120,7 +126,7 @@ async function feedTraces(
 
 interface HistoryEvent {
   readonly timeNs: number;
-  readonly apply: (builder: ExplanationBuilder) => void;
+  readonly addTo: (builder: ExplanationBuilder) => void;
 }
 
 /** Passes the history's events to a builder, merged with the trace events. */
@@ -143,12 +149,13 @@ class ViewFeed {
     this.#delayNs = delayNs;
     const all = [...events, ...focus.operations.flatMap(operationEvents)];
     const inRange = all.filter(({ timeNs }) => timeNs <= focus.untilNs).sort((a, b) => a.timeNs - b.timeNs);
-    this.#pending = [{ timeNs: focus.untilNs, apply: () => builder.reachAnomaly() }, ...inRange.reverse()];
+    const end: HistoryEvent = { timeNs: focus.untilNs, addTo: () => builder.reachAnomaly() };
+    this.#pending = [...inRange, end].reverse();
   }
 
   addTraceEvent(timeNs: number, event: TracedEvent): void {
     while (this.#hasEventDueBefore(timeNs)) {
-      this.#pending.pop()?.apply(this.builder);
+      this.#pending.pop()?.addTo(this.builder);
     }
     this.builder.addTraceEvent(timeNs, event);
   }
@@ -160,7 +167,7 @@ class ViewFeed {
 
   finish(traces: { readonly isComplete: boolean }): readonly ExplanationStep[] {
     while (this.#pending.length > 0) {
-      this.#pending.pop()?.apply(this.builder);
+      this.#pending.pop()?.addTo(this.builder);
     }
     return this.builder.finish(traces);
   }
@@ -168,17 +175,17 @@ class ViewFeed {
 
 function operationEvents(pair: Pair): HistoryEvent[] {
   const { invocation, completion } = pair;
-  const request: HistoryEvent = { timeNs: invocation.time ?? 0, apply: (builder) => builder.addInvocation(pair) };
+  const request: HistoryEvent = { timeNs: invocation.time ?? 0, addTo: (builder) => builder.addInvocation(pair) };
   if (completion === null || completion === invocation) {
     return [request];
   }
-  return [request, { timeNs: completion.time ?? 0, apply: (builder) => builder.addCompletion(pair) }];
+  return [request, { timeNs: completion.time ?? 0, addTo: (builder) => builder.addCompletion(pair) }];
 }
 
 /** Returns the events that belong in every diagram: faults, crashes and restarts. */
 function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): HistoryEvent[] {
   const events: HistoryEvent[] = [];
-  const add = (timeNs: number, apply: HistoryEvent['apply']) => events.push({ timeNs, apply });
+  const add = (timeNs: number, addTo: HistoryEvent['addTo']) => events.push({ timeNs, addTo });
   for (const [index, fault] of results.faults.entries()) {
     const { startTime, endTime, stopTime = endTime } = fault;
     add(startTime, (builder) => builder.addFaultStart(fault, index));
@@ -205,6 +212,6 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
 function roleEvents({ operations }: RunData): HistoryEvent[] {
   return eventsOf(operations, 'node-role').map(({ time = 0, value }) => ({
     timeNs: time,
-    apply: (builder) => builder.addRole(value, time),
+    addTo: (builder) => builder.addRole(value, time),
   }));
 }

@@ -1,3 +1,7 @@
+// Draws the system as an SVG. Each node or dependency is a *box*, and each pair of them that
+// connect is joined by a *wire*. A *band* is a fault on the report's time axis, whose colour is
+// reused here.
+
 import { addToList, addToSet } from '../../base/multimap.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
@@ -162,10 +166,11 @@ function drawConnection(
   const title = `${from} to ${to}: ${effect}`;
 
   const style = toBox.isOutside ? 'wire outside' : 'wire';
-  const lines = colours.length === 0 ? [style] : colours.map((colour) => `wire hit c${colour}`);
-  return lines.map((name, index) => {
-    const shift = (index - (lines.length - 1) / 2) * lineGap;
-    return html`<path class="${name}" d="${pathBetween(fromBox, toBox, shift)}"><title>${title}</title></path>
+  const lineClasses = colours.length === 0 ? [style] : colours.map((colour) => `wire hit c${colour}`);
+  return lineClasses.map((classes, index) => {
+    // The parallel lines are centred on the wire.
+    const shift = (index - (lineClasses.length - 1) / 2) * lineGap;
+    return html`<path class="${classes}" d="${pathBetween(fromBox, toBox, shift)}"><title>${title}</title></path>
 `;
   });
 }

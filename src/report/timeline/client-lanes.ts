@@ -71,8 +71,8 @@ interface PartialLinearization {
   /** The history indices of the operations that cannot come next. */
   readonly stuck: readonly number[];
   /** The history indices of the operations with these two roles, if there are any. */
-  readonly source: unknown;
-  readonly newer: unknown;
+  readonly source: number | null;
+  readonly newer: number | null;
 }
 
 function parseLinearization({ order }: Readonly<Record<string, unknown>>): PartialLinearization | null {
@@ -86,8 +86,8 @@ function parseLinearization({ order }: Readonly<Record<string, unknown>>): Parti
       return { operation: Number(operation), state: String(state) };
     }),
     stuck: (Array.isArray(stuck) ? stuck : []).map(Number),
-    source,
-    newer,
+    source: typeof source === 'number' ? source : null,
+    newer: typeof newer === 'number' ? newer : null,
   };
 }
 
@@ -96,14 +96,22 @@ function laneOperations(
   pairOf: PairLookup,
 ): LaneOperation[] {
   // An operation with several roles gets the last of them.
-  const roles = new Map<unknown, OperationRole>([
-    ...steps.map(({ operation }) => [operation, 'other'] as const),
-    ...stuck.map((operation) => [operation, 'impossible'] as const),
-    [source, 'source'],
-    [newer, 'newer'],
-  ]);
+  const roles = new Map<number, OperationRole>();
+  for (const { operation } of steps) {
+    roles.set(operation, 'other');
+  }
+  for (const operation of stuck) {
+    roles.set(operation, 'impossible');
+  }
+  if (source !== null) {
+    roles.set(source, 'source');
+  }
+  if (newer !== null) {
+    roles.set(newer, 'newer');
+  }
+
   return [...roles].flatMap(([operation, role]) => {
-    const pair = typeof operation === 'number' ? pairOf(operation) : undefined;
+    const pair = pairOf(operation);
     const stepIndex = steps.findIndex((step) => step.operation === operation);
     const step = stepIndex < 0 ? null : { number: skippedSteps + stepIndex + 1, state: steps[stepIndex]!.state };
     return pair === undefined ? [] : [{ pair, role, step }];

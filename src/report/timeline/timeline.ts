@@ -1,5 +1,9 @@
 // Places a run's faults and anomalies on the time axis that all views of a report share, and builds
 // the links that move the time cursor to them, such as `#at=12.5&from=11&to=14&item=A1`.
+//
+// A fault is drawn as a *band*. A *finding* is a group of related anomalies, of which the page
+// *lists* only the first few in full. A listed anomaly gets a *mark* that spans its operations, and
+// every counted anomaly gets a *tick* at one instant.
 
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
@@ -19,6 +23,8 @@ export interface Timeline {
   /** All anomalies that the findings count, listed or not, in order of time. */
   readonly ticks: readonly AnomalyTick[];
 }
+
+type TimeRange = readonly [fromNs: number, toNs: number];
 
 /** A fault on the time axis. */
 export interface FaultSpan {
@@ -143,8 +149,8 @@ function placeFaults(faults: readonly FaultRecord[], endNs: number): FaultSpan[]
 }
 
 /**
- * Returns the indices of the anomalies that the page shows in full. Every finding gets an equal
- * share.
+ * Returns the indices of the anomalies that the page shows in full, as one list per finding.
+ * Every finding gets an equal share.
  */
 export function listedAnomalies({ findings }: Results): readonly (readonly number[])[] {
   const share = Math.ceil(maxListedAnomalies / findings.length);
@@ -192,9 +198,16 @@ function placeTicks(
     }),
   );
 
-  // Ticks in the same slot merge into the first of them.
+  return mergeTicks(all, endNs);
+}
+
+/**
+ * Sorts the ticks, and merges those in the same slot into the first of them. A slot is an instant,
+ * or one of `maxTicks` intervals if there are too many ticks.
+ */
+function mergeTicks(all: readonly Omit<AnomalyTick, 'count'>[], endNs: number): AnomalyTick[] {
   const ticks = new Map<number, AnomalyTick>();
-  for (const tick of all.sort((a, b) => a.atNs - b.atNs)) {
+  for (const tick of all.toSorted((a, b) => a.atNs - b.atNs)) {
     const slot = all.length > maxTicks ? Math.floor((tick.atNs / endNs) * maxTicks) : tick.atNs;
     const first = ticks.get(slot) ?? { ...tick, count: 0 };
     ticks.set(slot, { ...first, count: first.count + 1 });
@@ -206,7 +219,7 @@ function placeTicks(
  * Returns the URL fragment that moves the time cursor to `atNs`, and optionally selects an item and
  * a range.
  */
-export function momentLink(atNs: number, item?: string, range?: readonly [number, number]): string {
+export function momentLink(atNs: number, item?: string, range?: TimeRange): string {
   const zoom = range === undefined ? '' : `&from=${range[0] / nsPerSecond}&to=${range[1] / nsPerSecond}`;
   const selected = item === undefined ? '' : `&item=${item}`;
   return `#at=${atNs / nsPerSecond}${zoom}${selected}`;
@@ -219,22 +232,26 @@ export function anomalyLink(mark: AnomalyMark, endNs: number): string {
 export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): string {
   // The margin has a minimum, so that even a brief fault is shown with its surroundings.
   const marginNs = Math.max((toNs - fromNs) / 4, endNs / 60);
-  return momentLink(fromNs, id, padRange(fromNs, toNs, marginNs, endNs));
+  return momentLink(fromNs, id, padRange({ fromNs, toNs, marginNs }, endNs));
 }
 
 /**
  * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If
  * they span more than half of the run, the range covers only the time around the mark.
  */
-function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, number] {
+function anomalyZoomRange(mark: AnomalyMark, endNs: number): TimeRange {
   const span = mark.lastNs - mark.firstNs;
   if (span > endNs / 2) {
-    return padRange(mark.atNs, mark.atNs, endNs / 12, endNs);
+    return padRange({ fromNs: mark.atNs, toNs: mark.atNs, marginNs: endNs / 12 }, endNs);
   }
-  return padRange(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
+  return padRange({ fromNs: mark.firstNs, toNs: mark.lastNs, marginNs: Math.max(span / 4, endNs / 30) }, endNs);
 }
 
-function padRange(fromNs: number, toNs: number, marginNs: number, endNs: number): readonly [number, number] {
+/** Widens a range by a margin on each side, but not beyond the axis. */
+function padRange(
+  { fromNs, toNs, marginNs }: { fromNs: number; toNs: number; marginNs: number },
+  endNs: number,
+): TimeRange {
   // Whole milliseconds keep the URL short.
   const fromMs = Math.floor((fromNs - marginNs) / 1e6);
   const toMs = Math.ceil((toNs + marginNs) / 1e6);

@@ -2,6 +2,10 @@
 // an agent that owns the namespaces and outlives the node. Here the user's container owns them, so
 // each start of it needs a new agent, and may give it a new address. `ComposeAgent` hides that
 // behind one lasting `AgentLink`.
+//
+// A *pod* is a node together with its *agent*, the container that injects its faults. A service may
+// also have a *sidecar*, a container for disk faults that holds its PID namespace. Its agent then
+// survives the node's exit, but is *stale*: it remains in the old network namespace.
 
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -181,6 +185,7 @@ export class ComposeAgent implements AgentLink {
     this.#service = service;
     this.#network = network;
     this.#lifecycle = lifecycle;
+    // Keeps the initial rejection from being reported as unhandled.
     this.#agent.catch(() => undefined);
   }
 
@@ -203,10 +208,10 @@ export class ComposeAgent implements AgentLink {
       this.addresses = await addressesOf(this.#docker, this.#service, this.#network);
       this.#lastAddress = this.address;
 
-      if (!(await this.#hasAgent())) {
+      if (!(await this.#isAgentResponding())) {
         // The old agent may still be running, just too busy to respond. Stop it first to free its
         // port.
-        await this.#agent.then((agent) => agent.close()).catch(() => undefined);
+        await this.#closeAgent();
         if (this.#isClosed) {
           return;
         }
@@ -225,7 +230,12 @@ export class ComposeAgent implements AgentLink {
     });
   }
 
-  #hasAgent(): Promise<boolean> {
+  /** Ignores errors, because the agent may have exited or never started. */
+  #closeAgent(): Promise<void> {
+    return this.#agent.then((agent) => agent.close()).catch(() => undefined);
+  }
+
+  #isAgentResponding(): Promise<boolean> {
     return succeeds(this.#agent.then((agent) => agent.request('state', {})));
   }
 
@@ -267,6 +277,7 @@ export class ComposeAgent implements AgentLink {
     this.addresses = {};
   }
 
+  /** Sends a request to the current agent, or to a new one if that fails. */
   async request<Op extends AgentOperation>(
     op: Op,
     params: AgentCalls[Op]['params'],
@@ -374,7 +385,7 @@ export class ComposeAgent implements AgentLink {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#agent.then((agent) => agent.close()).catch(() => undefined);
+    await this.#closeAgent();
     // An empty task waits for any `attach` before it in the queue.
     await this.#enqueue(async () => undefined);
   }
