@@ -7,6 +7,9 @@
 //
 // The file that makes a copy usable is written last: the manifest of a backup, or the boot record
 // of a node. So an interrupted copy is never taken for a complete one.
+//
+// The *boot record* names a directory's *owner*: its node and cluster, or `backupOwner` for a
+// backup. The *manifest* lists a backup's files, so that damage to them is noticed.
 
 import { assert } from '../base/assert.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';
@@ -100,7 +103,7 @@ export async function backUp(config: BackupConfig, ports: RecoveryDeps | null = 
   checkOutside(to, from.path);
   const source = await verifySource(from);
   return await copyWithRetries(clock, to, async () =>
-    storeBackup(clock, disk, to, await readState(from, source), source),
+    storeBackup({ clock, disk }, to, await readState(from, source), source),
   );
 }
 
@@ -118,7 +121,7 @@ export async function backUpState(
     const snapshotIndex = snapshot?.index ?? 0;
     const entries = commitIndex > snapshotIndex ? log.slice(snapshotIndex + 1, commitIndex) : [];
     const state = { term, snapshot, entries, chunks: () => node.readSnapshotChunks(snapshotIndex) };
-    return storeBackup(clock, disk, to, state, {
+    return storeBackup({ clock, disk }, to, state, {
       owner: { ...backupOwner, clusterId },
       initialMembers: config.initial,
     });
@@ -187,7 +190,7 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
 
     return await writeToEmptyDirectory(to, async () => {
       const { snapshot, entries } = state;
-      await storeState(clock, disk, to, {
+      await storeState({ clock, disk }, to, {
         ...state,
         snapshot: snapshot && { ...snapshot, configuration: singleVoter },
         entries: entries.map((entry) => rewriteEntry(entry, singleVoter, logId)),
@@ -343,13 +346,12 @@ async function* readChunks(snapshots: SnapshotFiles, snapshot: SnapshotMeta | nu
 }
 
 async function storeBackup(
-  clock: Clock,
-  disk: Disk,
+  { clock, disk }: RecoveryDeps,
   to: Directory,
   state: CopiedState,
   { owner, initialMembers }: OwnerRecord,
 ): Promise<Recovery> {
-  await storeState(clock, disk, to, state);
+  await storeState({ clock, disk }, to, state);
   await to.remove(markFileName);
   await storeBoot(to, { ...owner, ...backupOwner }, { ...emptyBootRecord, initialMembers });
   await storeManifest(to, summarizeState(state, initialMembers));
@@ -361,8 +363,7 @@ async function storeBackup(
  * cannot start there without that record, so an incomplete copy is never used.
  */
 async function storeState(
-  clock: Clock,
-  disk: Disk,
+  { clock, disk }: RecoveryDeps,
   to: Directory,
   { term, snapshot, chunks, entries }: CopiedState,
 ): Promise<void> {
@@ -388,6 +389,7 @@ async function storeState(
         await toPromise<void>(clock, (done) => storage.receiveSnapshot({ snapshot, offset, data, last }, done));
         offset += data.length;
       };
+      // The end of the stream is known only afterwards, so an empty chunk marks it.
       for await (const data of chunks()) {
         await store({ data, last: false });
       }

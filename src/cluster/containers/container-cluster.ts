@@ -2,6 +2,10 @@
 // makes them reachable by clients, and waits until the system is ready. From then on, a fault of a
 // link goes to the pods' agents, and a fault of a process to its `PodProcess`.
 //
+// A *pod* is a node with its *agent*, the process beside it that injects faults. The *plan* tells
+// the system the names and addresses of all nodes. The *watchdog* is a separate process that
+// removes the cluster if this one dies.
+//
 // `stop` may be called at any moment, also during `start`. That is why the steps of a start call
 // `throwIfStopped`.
 
@@ -387,6 +391,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     return present(this.#clientAddresses, 'the nodes must be created before clients connect');
   }
 
+  /** Throws unless the cluster is running. Returns the link faults, which exist only then. */
   protected requireStarted(): AgentLinkFaults {
     if (this.podSet.isStopped) {
       throw new ChaosError('stopped', 'the cluster has been stopped');

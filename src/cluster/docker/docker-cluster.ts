@@ -1,3 +1,11 @@
+// The Docker side of `ContainerCluster`. Each node is a *pod*: its own container, and an *agent*
+// that injects faults and takes requests over an `AgentLink`. The pods come about in one of two
+// ways:
+//
+// - `#create` makes a network and new containers, which are removed at the end.
+// - `#attachTo` adds agents to the running *services* of a Compose project, which are restored at
+//   the end. `#services` is null unless this is the case.
+
 import { present } from '../../base/assert.ts';
 import { isComposeProject, programOf } from '../../system/definition.ts';
 import { settleAll, succeeds } from '../agent/promises.ts';
@@ -211,6 +219,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     return null;
   }
 
+  /** The settings and callbacks that watching, creating and attaching to pods share. */
   #commonRequest() {
     const { nodes, podSet } = this;
     const { runId } = this.options;

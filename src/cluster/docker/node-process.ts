@@ -3,6 +3,9 @@
 // node-watch.ts learns from the engine's events. Before it ends a process, it notes that in the
 // `Lifecycle`, so that the exit is not reported as a crash.
 //
+// A node is paused by SIGSTOP or by the cgroup *freezer* (`docker pause`); to *thaw* it undoes the
+// latter. Its *agent* is the container beside it that sends signals and simulates power cuts.
+//
 // Public operations take turns in a queue. Private methods assume that it is their caller's turn.
 
 import type Docker from 'dockerode';
@@ -23,6 +26,35 @@ import { changeState, type StateChange } from './retry.ts';
 
 /** The timeout for fetching a node's last output. An unreachable engine never responds. */
 const outputTimeoutMs = 10_000;
+
+export interface ProcessControl {
+  /**
+   * Whether the node can be stopped only with the cgroup freezer. True in containers that the
+   * harness did not create. There, the node's main process is PID 1 and ignores SIGSTOP from the
+   * agent.
+   */
+  readonly needsFreezer: boolean;
+  /**
+   * Sends a signal to all of the node's processes, and resolves to how many were signalled. For
+   * SIGSTOP and SIGCONT, waits until the signal has taken effect.
+   */
+  signal(signal: NodeSignal): Promise<number>;
+  /** Asks the node's agent to perform one step of a simulated power cut. */
+  power(params: AgentCalls['power']['params']): Promise<readonly string[]>;
+  /**
+   * Returns the state of the node's main process, and the result of a test connection to its client
+   * port.
+   */
+  inspect(): Promise<NodeInspection>;
+}
+
+export interface NodeProcessOptions {
+  readonly node: string;
+  readonly control: ProcessControl;
+  /** The node's own container, not its agent's. */
+  readonly container: Docker.Container;
+  readonly lifecycle: Lifecycle;
+}
 
 /** Pauses, kills and starts a node's process. Operations run in call order. */
 export class NodeProcess implements PodProcess {
@@ -266,27 +298,6 @@ export class NodeProcess implements PodProcess {
   }
 }
 
-export interface ProcessControl {
-  /**
-   * Whether the node can be stopped only with the cgroup freezer. True in containers that the
-   * harness did not create. There, the node's main process is PID 1 and ignores SIGSTOP from the
-   * agent.
-   */
-  readonly needsFreezer: boolean;
-  /**
-   * Sends a signal to all of the node's processes, and resolves to how many were signalled. For
-   * SIGSTOP and SIGCONT, waits until the signal has taken effect.
-   */
-  signal(signal: NodeSignal): Promise<number>;
-  /** Asks the node's agent to perform one step of a simulated power cut. */
-  power(params: AgentCalls['power']['params']): Promise<readonly string[]>;
-  /**
-   * Returns the state of the node's main process, and the result of a test connection to its client
-   * port.
-   */
-  inspect(): Promise<NodeInspection>;
-}
-
 /** Controls a node through the agent in its pod. */
 export function agentControl(link: AgentLink, address: string, port: number): ProcessControl {
   return {
@@ -295,12 +306,4 @@ export function agentControl(link: AgentLink, address: string, port: number): Pr
     power: (params) => link.request('power', params),
     inspect: () => link.request('observe', { address, port, waitMs: connectTimeoutMs }),
   };
-}
-
-export interface NodeProcessOptions {
-  readonly node: string;
-  readonly control: ProcessControl;
-  /** The node's own container, not its agent's. */
-  readonly container: Docker.Container;
-  readonly lifecycle: Lifecycle;
 }

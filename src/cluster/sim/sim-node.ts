@@ -3,7 +3,9 @@
 // The disk, the log and the trace outlive a process. Callbacks of a process may still arrive after
 // its end, so they compare `startCount` with the value at their own start. `exitWithError` decides
 // what an exit means: a crash for the verdict, an expected effect of a fault, the end of a cron
-// job, or something that the simulator does not support.
+// job, or something that the simulator does not support (an *obstacle*).
+//
+// Beside the program, the machine runs a *probe server*, with which the harness tests its links.
 
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
@@ -195,7 +197,7 @@ export class SimNode {
     const { traceTime, monitor, onRareState } = this.#observers;
     const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
     const incarnation = this.startCount;
-    const onError = (error: Error, origin?: CrashOrigin): void => {
+    const exitIfCurrent = (error: Error, origin?: CrashOrigin): void => {
       if (this.startCount === incarnation) {
         this.exitWithError(error, origin);
       }
@@ -223,18 +225,18 @@ export class SimNode {
       nextHttpError: this.#program.nextHttpError,
       warn: this.#observers.warn,
       obstacles: this.#observers.obstacles,
-      runScoped: (create, discard) => this.#getRunResource(create, discard),
+      runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#print(line),
-      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#print.bind(this), exit: onError },
+      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#print.bind(this), exit: exitIfCurrent },
       nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
-      exit: (error) => onError(error),
+      exit: (error) => exitIfCurrent(error),
       onTerminate: (handler) => {
         this.#shutdownHandler = handler;
       },
     };
   }
 
-  #getRunResource<Resource>(create: () => Resource, discard: (resource: Resource) => void): Resource {
+  #getOrCreateRunResource<Resource>(create: () => Resource, discard: (resource: Resource) => void): Resource {
     if (this.#runResource !== null) {
       return this.#runResource.value as Resource;
     }

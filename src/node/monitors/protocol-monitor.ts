@@ -7,6 +7,9 @@
 //   CallerMonitor     whether callers are told the truth
 //   StateCoverage     which rare states the run has reached
 //
+// `ProtocolHistory` remembers the facts on which all nodes must agree, such as the leader of each
+// term. Its `record` methods report a contradiction, and its `check` reports a rule's violation.
+//
 // States are immutable, so comparing references shows which parts a step has changed.
 
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
@@ -109,7 +112,8 @@ export class ProtocolMonitor {
 
     return {
       onStep: (before, after, events, effects) => {
-        if (this.#starting.delete(node)) {
+        const isFirstStep = this.#starting.delete(node);
+        if (isFirstStep) {
           this.#checkRestart(node, before);
           // The vote was just read from disk, so it is already durable.
           this.#voteWrites.delete(node);
@@ -296,17 +300,19 @@ export class ProtocolMonitor {
     }
   }
 
-  #checkMatch(leader: NodeId, state: State, follower: NodeId, match: number): void {
-    const other = this.#states.get(follower);
-    const { term } = state;
+  #checkMatch(leader: NodeId, leaderState: State, follower: NodeId, match: number): void {
+    const followerState = this.#states.get(follower);
+    const { term } = leaderState;
     // Skip a follower that has moved on to a later term, because it may legitimately have dropped
     // entries that it had acknowledged. A follower in an earlier term is still checked: it cannot
     // have acknowledged anything to this leader.
-    if (other === undefined || other.term > term) {
+    if (followerState === undefined || followerState.term > term) {
       return;
     }
-    const progress = { match, stored: Math.max(other.durableIndex, other.logStart.index), term };
-    this.#history.check(checkMatchIndex(leader, new StateLog(state), follower, new StateLog(other), progress));
+    const progress = { match, stored: Math.max(followerState.durableIndex, followerState.logStart.index), term };
+    this.#history.check(
+      checkMatchIndex(leader, new StateLog(leaderState), follower, new StateLog(followerState), progress),
+    );
   }
 
   #checkLog(node: NodeId, before: State, after: State): void {
@@ -367,11 +373,11 @@ export class ProtocolMonitor {
   /** Checks that a follower still has the entries that its leader counts on. */
   #checkAcknowledged(node: NodeId, before: State, { term, log }: State): void {
     const leader = this.#history.leaderOf(term);
-    const state = leader === undefined ? undefined : this.#states.get(leader);
-    if (leader === undefined || leader === node || state?.term !== term) {
+    const leaderState = leader === undefined ? undefined : this.#states.get(leader);
+    if (leader === undefined || leader === node || leaderState?.term !== term) {
       return;
     }
-    const match = matchIndexOf(state, node);
+    const match = matchIndexOf(leaderState, node);
     if (log.last >= match) {
       return;
     }
@@ -381,7 +387,7 @@ export class ProtocolMonitor {
     if (before.term === term && before.log.last >= match) {
       this.#history.check(checkAcknowledgedRetained(node, log.last, { leader, match, term }));
     } else {
-      this.#checkMatch(leader, state, node, match);
+      this.#checkMatch(leader, leaderState, node, match);
     }
   }
 
@@ -401,23 +407,23 @@ export class ProtocolMonitor {
     }
 
     const { term } = message;
-    const other = this.#states.get(to);
+    const requester = this.#states.get(to);
     // Whether the rejected message may be from an earlier term. Rejecting such a message is always
     // correct, so the check is skipped.
     const isStale = events.some((event) => event.type === 'receive' && event.from === to && event.message.term < term);
-    if (other?.term !== term || after.term !== term || isStale) {
+    if (requester?.term !== term || after.term !== term || isStale) {
       return;
     }
 
-    const log = new StateLog(other);
+    const requesterLog = new StateLog(requester);
     if (message.kind === 'append-rejected') {
-      if (other.role.name !== 'leader' || before.term !== term) {
+      if (requester.role.name !== 'leader' || before.term !== term) {
         return;
       }
       const followerLogs = [before, after].map((state) => new StateLog(state));
-      this.#history.check(checkAppendRejection(node, to, message.prevLogIndex, followerLogs, log));
-    } else if (other.role.name === 'candidate') {
-      const mayVote = checkElectionRestriction(node, new StateLog(after), to, log, term) === null;
+      this.#history.check(checkAppendRejection(node, to, message.prevLogIndex, followerLogs, requesterLog));
+    } else if (requester.role.name === 'candidate') {
+      const mayVote = checkElectionRestriction(node, new StateLog(after), to, requesterLog, term) === null;
       this.#history.check(checkVoteRejection(node, to, term, mayVote));
     }
   }
@@ -452,9 +458,11 @@ export class ProtocolMonitor {
     for (let index = checkedIndex + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
       if (entry.kind === 'session') {
+        // A session's ID is the index of the entry that opened it.
         open.add(index);
       }
-      if (entry.kind === 'message' && entry.stamp !== null && open.delete(entry.stamp.session)) {
+      if (entry.kind === 'message' && entry.stamp !== null && open.has(entry.stamp.session)) {
+        open.delete(entry.stamp.session);
         open.add(entry.stamp.session);
       }
       if (open.size > config.maxSessions) {

@@ -1,10 +1,25 @@
 // Planted bugs in the Raft protocol. Each wraps the correct `step` function, and changes the event
 // that goes in or the state and effects that come out. bugs.ts lists them with the other bugs.
+//
+// An effect's `afterWrite` is the disk write that must be durable first; with 0 it waits for none.
+// A *position* counts only delivered messages, whereas an *index* counts all log entries.
 
 import { finalConfiguration, isJoint, latestConfiguration, votersOf } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event, Step, Transition } from '../../raft/protocol/events.ts';
 import type { ClientRequest, Configuration, Entry } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
+
+export interface BugDescription {
+  readonly name: string;
+  readonly summary: string;
+  /** The workload and nemeses that expose the bug. */
+  readonly workload: string;
+  readonly nemeses: readonly string[];
+  /**
+   * Node options that make the bug more likely to appear. User-specified options take precedence.
+   */
+  readonly options?: Readonly<Record<string, string>>;
+}
 
 /** A bug that alters the correct protocol's state transitions. */
 export interface ProtocolBug extends BugDescription {
@@ -336,16 +351,4 @@ function markAllUnresponsive(state: State, voters: readonly string[]): State {
   }
   const progress = role.progress.map((follower) => ({ ...follower, missedQuorumChecks: 1 }));
   return { ...state, role: { ...role, progress } };
-}
-
-export interface BugDescription {
-  readonly name: string;
-  readonly summary: string;
-  /** The workload and nemeses that expose the bug. */
-  readonly workload: string;
-  readonly nemeses: readonly string[];
-  /**
-   * Node options that make the bug more likely to appear. User-specified options take precedence.
-   */
-  readonly options?: Readonly<Record<string, string>>;
 }

@@ -4,7 +4,8 @@
 //
 // An explanation has room for few steps. So each has a `priority`, from 1 (essential, such as a
 // second vote in a term) to 6 (routine, such as a heartbeat), and repetitive ones share a
-// `groupKey`.
+// `groupKey`. Messages about *cited* entries, those that the anomaly is about, rank higher. So does
+// a *false ack*, an acknowledgement of entries that the follower has not stored.
 //
 // A traced message's `index` is null if it refers to no entry. That counts as index 0, the place
 // before the first entry.
@@ -70,6 +71,7 @@ export class MessageTracker {
 
     const inFlight = { sentNs: timeNs, message, description };
     this.#inFlight.set(id, inFlight);
+    // Real nodes' traces are not exact enough to tell whether an ack came before the sync.
     const isAck = message.kind === 'append-accepted' && description.isViolation !== true;
     if (isAck && this.#context.view.isExact) {
       this.#uncheckedAcks.push(inFlight);
@@ -254,6 +256,7 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
     return { text: `${from} responds to ${to} without acknowledging any entry`, priority: 6 };
   }
 
+  // `isFirstMention` also marks its key as mentioned, so it must be the last condition.
   const isFirstMention = context.cited.primary.some(
     (entry) =>
       entry.index <= upTo &&

@@ -1,3 +1,7 @@
+// An *incarnation* is the life of a node from one start to the next. Its writes to disk are
+// numbered, and become durable in that order. By accepting AppendEntries, it grants the leader a
+// *lease*: a promise not to vote for another node for some time.
+
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Message, NodeId } from '../../raft/protocol/messages.ts';
@@ -79,6 +83,7 @@ export class StepMonitor {
       this.#durableIndex = before.log.last;
     }
     this.#trackEffects(step);
+    this.#trackSyncs(after);
     this.#checkDurableIndex(step);
     this.#checkDisk(step);
 
@@ -93,6 +98,11 @@ export class StepMonitor {
       this.#checkEventHandling(firstEvent, step);
     }
 
+    this.#checkLeader(step);
+  }
+
+  /** Checks that a transfer ends the lease, and that membership changes do not overlap. */
+  #checkLeader({ before, after }: ObservedStep): void {
     if (after.role.name !== 'leader') {
       return;
     }
@@ -147,11 +157,14 @@ export class StepMonitor {
     this.#unsynced.push({ write, lastIndex: retainedIndex + entries.length });
   }
 
-  #checkDurableIndex({ before, after }: ObservedStep): void {
+  #trackSyncs(after: State): void {
     while (this.#unsynced[0] !== undefined && this.#unsynced[0].write <= after.durableWrite) {
       this.#durableIndex = this.#unsynced[0].lastIndex;
       this.#unsynced.shift();
     }
+  }
+
+  #checkDurableIndex({ before, after }: ObservedStep): void {
     if (after.durableIndex <= before.durableIndex) {
       return;
     }

@@ -7,6 +7,9 @@
 // Replaying all writes in order gives a `LogImage`: the term, the vote and the entries. A *torn*
 // last group was never acknowledged, and is dropped. Any other damage may have lost acknowledged
 // data, and is an error.
+//
+// The first group of a segment has a *checkpoint*: the term, the vote and the last index at that
+// point. It lets the replay begin there once the earlier segments have been deleted.
 
 import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
@@ -37,6 +40,12 @@ interface ReplayedSegment {
   readonly last: { readonly start: number; readonly bytes: Uint8Array } | null;
   /** Whether the last group seals the segment, meaning that the log continues in the next one. */
   readonly sealed: boolean;
+}
+
+interface GroupLocation {
+  readonly segmentNumber: number;
+  readonly path: string;
+  readonly offset: number;
 }
 
 /**
@@ -72,12 +81,12 @@ export class LogReplay {
     let end = segmentHeaderBytes;
     let sealed = false;
     while (!sealed) {
-      const bytes = this.#nextGroup(reader, path);
+      const bytes = this.#readGroup(reader, path);
       if (bytes === null) {
         break;
       }
       const group = decodeGroupOrThrow(bytes, path, end);
-      this.#apply(group, { number, path, end });
+      this.#apply(group, { segmentNumber: number, path, offset: end });
       sealed = group.sealsSegment;
       groupStart = end;
       end = reader.position;
@@ -99,9 +108,9 @@ export class LogReplay {
     }
   }
 
-  /** The bytes of the next complete group, or null. */
-  #nextGroup(reader: FragmentReader, path: string): Uint8Array | null {
-    const expected = this.lastGroup === null ? null : (this.lastGroup + 1) >>> 0;
+  /** Reads the next complete group, and advances `lastGroup`. Returns null if there is none. */
+  #readGroup(reader: FragmentReader, path: string): Uint8Array | null {
+    const expected = this.lastGroup === null ? null : groupNumberAfter(this.lastGroup);
     groupWriter.clear();
     for (;;) {
       const fragmentStatus = reader.next();
@@ -131,24 +140,20 @@ export class LogReplay {
     }
   }
 
-  #apply({ checkpoint, writes }: WriteGroup, location: Pick<ReplayedSegment, 'number' | 'path' | 'end'>): void {
-    const isFirstInSegment = location.end === segmentHeaderBytes;
+  #apply({ checkpoint, writes }: WriteGroup, { segmentNumber, path, offset }: GroupLocation): void {
+    const isFirstInSegment = offset === segmentHeaderBytes;
     const hasCheckpoint = checkpoint !== null;
     if (hasCheckpoint !== isFirstInSegment) {
-      throw logFile.corruptionError(
-        location.path,
-        location.end,
-        'must have a checkpoint in its first record and in no other',
-      );
+      throw logFile.corruptionError(path, offset, 'must have a checkpoint in its first record and in no other');
     }
 
     if (checkpoint !== null) {
       if (this.segments.length === 0) {
         this.image = LogImage.after(checkpoint);
       } else if (!this.image.matches(checkpoint)) {
-        throw logFile.corruptionError(location.path, location.end, 'does not continue the previous log segment');
+        throw logFile.corruptionError(path, offset, 'does not continue the previous log segment');
       }
-      this.coverage.addSegment(location.number, checkpoint);
+      this.coverage.addSegment(segmentNumber, checkpoint);
     }
 
     for (const write of writes) {
@@ -193,6 +198,11 @@ function checkTail(reader: FragmentReader, path: string, group: number | null, f
     }
     fragmentStatus = reader.next();
   }
+}
+
+/** Group numbers wrap around at 2^32. */
+function groupNumberAfter(number: number): number {
+  return (number + 1) >>> 0;
 }
 
 function checksumError(reader: FragmentReader, path: string): ChaosError {
@@ -339,7 +349,7 @@ export async function readLog(directory: Directory, names: readonly string[]): P
  *   run may have truncated it without making the truncation durable.
  */
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
-  const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;
+  const nextGroup = groupNumberAfter(lastGroup ?? 0);
   const newest = segments.at(-1);
   if (newest === undefined) {
     return { current: await createSegment(directory, 1), next: null, nextGroup };

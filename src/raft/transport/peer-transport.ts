@@ -8,6 +8,11 @@
 // A node is *admitted* once its hello has passed the checks of the last two (see `#onHello`). The
 // rule behind them: a member that may have lost its votes or entries must never count toward a
 // majority.
+//
+// A *hello* is the first frame on a connection. It carries the ids that reveal such a loss: the
+// *directory id* of the sender's data directory, the *incarnation ids* of its latest starts, and
+// the *log id* of its cluster's log. A *claim* is a directory id that has been heard but is not
+// stored.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, success } from '../../base/errors.ts';
@@ -153,7 +158,7 @@ export class PeerTransport implements Transport {
 
     this.#identities.joinLog(logId, this.#saveCallback('the log ID'));
     for (const [from, sender] of this.#senders) {
-      this.#disconnect(from, this.#identities.checkLogId({ from, logId: sender.logId }));
+      this.#disconnectIfRejected(from, this.#identities.checkLogId({ from, logId: sender.logId }));
     }
     return true;
   }
@@ -465,12 +470,19 @@ export class PeerTransport implements Transport {
     // Any new id is worth a new hello. It is stored only if a member reports it of a member.
     const reported = [...peerDirectoryIds, [from, directoryId] as const];
     const unknown = reported.filter(([id]) => !this.#identities.isKnown(id));
-    const newClaims = unknown.filter(([id, peerDirectoryId]) => this.#identities.recordClaim(id, peerDirectoryId));
+    const newlyClaimed: NodeId[] = [];
+    for (const [id, peerDirectoryId] of unknown) {
+      const isNew = this.#identities.recordClaim(id, peerDirectoryId);
+      if (isNew) {
+        newlyClaimed.push(id);
+      }
+    }
+
     const members = this.#roster.isPeer(from) ? unknown.filter(([id]) => this.#roster.isPeer(id)) : [];
     if (members.length > 0) {
       this.#addPeers(toKnownPeers(members));
     }
-    for (const [id] of newClaims) {
+    for (const id of newlyClaimed) {
       this.#links.get(id)?.restartHandshake();
     }
     return null;
@@ -515,7 +527,7 @@ export class PeerTransport implements Transport {
 
     // These nodes were admitted with their old ids, which now fail the check.
     for (const { id, directoryId } of oldIds) {
-      this.#disconnect(id, this.#identities.checkDirectoryId(id, directoryId));
+      this.#disconnectIfRejected(id, this.#identities.checkDirectoryId(id, directoryId));
     }
   }
 
@@ -523,7 +535,7 @@ export class PeerTransport implements Transport {
    * Refuses a previously accepted node and closes the connections to and from it. Does nothing if
    * `rejection` is null.
    */
-  #disconnect(id: NodeId, rejection: ConnectionRejection | null): void {
+  #disconnectIfRejected(id: NodeId, rejection: ConnectionRejection | null): void {
     if (rejection === null) {
       return;
     }

@@ -1,7 +1,9 @@
 // The Operations and Logs panels. This file renders their frames and embeds their rows as data
 // (embed.ts). The page's script filters and draws the rows (browser/report/rows.ts).
 //
-// An *index* refers to the history, and a *position* to the rows of a panel.
+// An *index* refers to the history, and a *position* to the rows of a panel. If not all rows fit in
+// the page, those near *cited* rows (the proof of an anomaly) and *notable* rows (others that a
+// finding concerns) are preferred.
 
 import { stripVTControlCharacters } from 'node:util';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
@@ -86,7 +88,7 @@ function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, 
 function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>): Row {
   const { invocation, completion, outcome, latencyNs } = pair;
   const indices = indicesOf(pair);
-  const name = (value: string | number = ''): string => truncateText(String(value), maxNameLength);
+  const shortName = (value: string | number = ''): string => truncateText(String(value), maxNameLength);
   const error = completion?.error;
   return {
     items: indices.map((index) => `op${index}`),
@@ -95,10 +97,10 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
     cells: {
       number: indices.map((index) => `#${index}`).join(', '),
       duration: latencyNs === null ? '' : formatDuration(latencyNs),
-      client: name(sessionOf(invocation)),
-      node: name(nodeOf(pair)),
-      f: name(invocation.f),
-      key: [...new Set(keysOf(invocation).map(name))],
+      client: shortName(sessionOf(invocation)),
+      node: shortName(nodeOf(pair)),
+      f: shortName(invocation.f),
+      key: [...new Set(keysOf(invocation).map(shortName))],
       text: describeValues(pair, maxTextLength / 2),
       outcome,
       error: error === undefined ? '' : truncateText(`${error.code}: ${error.message}`, maxTextLength),
@@ -111,6 +113,7 @@ function keysOf({ f, key, value }: Operation): string[] {
   if (f !== 'txn' || !Array.isArray(value)) {
     return key === undefined ? [] : [String(key)];
   }
+  // A transaction is a list of `[function, key, value]`.
   return value.filter(Array.isArray).map(([, microKey]: unknown[]) => previewValue(microKey));
 }
 

@@ -1,6 +1,9 @@
 // Finds or builds a cluster's images: the agent's, and one for each program of the system, from
 // whichever kind of `ImageSource` it has. An image's tag is a hash of its inputs where possible, so
 // a later run reuses it.
+//
+// Built images start from one *base* image, although the type `BaseImage` describes any image. A
+// *context* is the set of files that a build is given, including its Dockerfile.
 
 import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
@@ -76,9 +79,11 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   // The builds run side by side.
   const node = imageFor(options.system);
   // Existing containers already have their images.
-  const names = existingNodesOf(options.system) ? [] : [...dependenciesOf(options.system).keys()];
+  const dependencyNames = existingNodesOf(options.system) ? [] : [...dependenciesOf(options.system).keys()];
   const dependencies = Promise.all(
-    names.map(async (dependency) => [dependency, await imageFor(programOf(options.system, dependency))] as const),
+    dependencyNames.map(
+      async (dependency) => [dependency, await imageFor(programOf(options.system, dependency))] as const,
+    ),
   );
   const upgrade =
     upgradeTo === undefined || upgradeTo === image ? node : builder.fromSource(`${name}-upgrade`, upgradeTo);
@@ -132,11 +137,11 @@ class ImageBuilder {
   }
 
   /** Pulls or builds an image. Resolves to null if the source describes containers instead. */
-  async fromSource(system: string, image: ImageSource): Promise<BaseImage | null> {
+  async fromSource(systemName: string, image: ImageSource): Promise<BaseImage | null> {
     if (typeof image === 'string') {
       return ensureImage(this.#docker, image, this.#log);
     }
-    const name = imageName(system);
+    const name = imageName(systemName);
     if ('conda' in image) {
       return this.#condaImage(name, image);
     }
@@ -149,6 +154,7 @@ class ImageBuilder {
     }
 
     const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
+    // The context is either a selection of files or the path of a folder.
     if (typeof context !== 'string') {
       return this.buildIfMissing(name, await loadContext(dockerfile, context), { buildArgs });
     }
@@ -223,8 +229,8 @@ class ImageBuilder {
   }
 }
 
-function imageName(system: string): string {
-  return `raft-chaos-${system.toLowerCase()}`;
+function imageName(systemName: string): string {
+  return `raft-chaos-${systemName.toLowerCase()}`;
 }
 
 function debianLines(packages: readonly string[]): readonly string[] {
