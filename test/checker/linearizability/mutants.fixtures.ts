@@ -17,11 +17,120 @@ export interface Mutant {
   readonly size?: Size;
 }
 
+export const searchMutants: readonly Mutant[] = [
+  {
+    fault: 'an unread write counts as happened just before a cas',
+    file: 'search/configuration.js',
+    from: 'if (this.overwrites[call] === 1)',
+    to: 'if (this.observes[call] === 0)',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'a configuration with fewer optional calls covers one with more',
+    file: 'search/memo.js',
+    from: 'set[word] & ~chunk[offset + word]',
+    to: 'chunk[offset + word] & ~set[word]',
+    kind: 'cas-register',
+    size: { operations: 24, clients: 5 },
+  },
+  {
+    fault: 'the call that completes next can wait',
+    file: 'search/candidates.js',
+    from: 'isDue = call === completing || (overwrites && completingNeedsHiding)',
+    to: 'isDue = overwrites && completingNeedsHiding',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'an overwrite is deferred although it must hide the next write to complete',
+    file: 'search/candidates.js',
+    from: 'isDue = call === completing || (overwrites && completingNeedsHiding)',
+    to: 'isDue = call === completing',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'after an unobserved overwrite, calls that do not overwrite are skipped too',
+    file: 'search/candidates.js',
+    from: 'if (overwrites && config.invoked(call) < unseenSince)',
+    to: 'if (config.invoked(call) < unseenSince)',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'an observed overwrite counts as unobserved',
+    file: 'search/search.js',
+    from: 'const unseen = config.overwrites[call] === 1 && !observed;',
+    to: 'const unseen = config.overwrites[call] === 1;',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'leaving a state is a dead end although another call can restore it',
+    file: 'search/state-demand.js',
+    from: 'if (this.#producers[state] !== 0)',
+    to: 'if (false)',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'a call that produces a state is never skipped',
+    file: 'search/state-demand.js',
+    from: 'return to === none || to === state || this.#consumers[to] === 0 || this.#producers[to] > 1;',
+    to: 'return to === none || to === state;',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'only calls that need one specific state can observe it',
+    file: 'search/candidates.js',
+    from: 'if (transitions.step(state, action[call]) !== none)',
+    to: 'if (this.#config.calls[call].action.f !== "differs" && transitions.step(state, action[call]) !== none)',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'an unobserved write is dropped although a failed cas may need it',
+    file: 'models/register.js',
+    from: 'while (!hasFailedCas && ',
+    to: 'while (',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'lookahead ignores that a cas can shrink a string',
+    file: 'search/lookahead.js',
+    from: 'overwrites[call] === 1 || (observes[call] === 0 && isBlind[call] === 0)',
+    to: 'overwrites[call] === 1',
+    kind: 'kv-append, cas',
+  },
+  {
+    fault: 'a call may be ordered after one that was invoked after it completed',
+    file: 'search/timeline.js',
+    from: 'calls[next].invoked < time; next++',
+    to: 'calls[next].invoked < time + 2; next++',
+    kind: 'register',
+  },
+  {
+    fault: 'the calls of a segment ignore real-time order',
+    file: 'search/segments.js',
+    from: '|| (hasSeveralCalls && !mayComeNext(context.calls, id, prefix.applied, from, end))',
+    to: '',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'candidates with the same state are merged although they applied different calls',
+    file: 'search/segments.js',
+    from: 'other.applied === applied && ',
+    to: '',
+    kind: 'cas-register',
+  },
+  {
+    fault: 'a segment ends although an earlier call is still open',
+    file: 'search/segments.js',
+    from: 'if (completed > latestCompletion)',
+    to: 'if (true)',
+    kind: 'cas-register',
+  },
+];
+
 export const fastPathMutants: readonly Mutant[] = [
   {
     fault: 'overlapping zones are ignored',
     file: 'unique/register.js',
-    from: 'this.#lastBegin[previous] > this.#firstEnd[next]',
+    from: 'this.#lastBeginTime[previous] > this.#firstEndTime[next]',
     to: 'previous === next',
     kind: 'register',
   },
@@ -51,6 +160,10 @@ export function setUp(): void {
   afterAll(() => rmSync(root, { recursive: true }));
 }
 
+export function readCompiled(file: Mutant['file']): string {
+  return readFileSync(join(source, 'checker/linearizability', file), 'utf8');
+}
+
 /** Loads the mutated checker from a copy of its modules. */
 export async function subjectWith({ file, from, to }: Mutant, name: string): Promise<Subject> {
   const checker = join(root, name, 'checker');
@@ -65,7 +178,7 @@ export async function subjectWith({ file, from, to }: Mutant, name: string): Pro
       symlinkSync(join(source, 'checker', other), join(checker, other));
     }
   }
-  const text = readFileSync(join(folder, file), 'utf8');
+  const text = readCompiled(file);
   expect(text.split(from)).toHaveLength(2);
   writeFileSync(join(folder, file), text.replace(from, to));
   const parts = ['calls', 'search/search', 'decide', 'check'].map((part) => import(join(folder, `${part}.js`)));
