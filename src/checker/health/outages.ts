@@ -1,5 +1,10 @@
 // Relates faults to what clients saw, for reports: when service stopped, which faults were active,
 // and how long it took to resume. Nothing here decides a verdict: `progress.ts` does that.
+//
+// A request is *served* if it gets a result that a working system would give. A *gap* is a time in
+// which clients were busy but nothing was served. Long gaps that are close together form a *slow
+// period*, which is an *outage* if it lasts a second and a request was sent in vain during it.
+// Faults are referred to by their index in the run's list of faults.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
@@ -8,23 +13,20 @@ import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, ty
 import { mayHaveEffect } from './faults.ts';
 import { affectedNodes, preserveQuorum } from './healthy-windows.ts';
 
-/** The times, in nanoseconds and in any order, of the requests that put the system to the test. */
+/** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
 export interface RequestTimes {
   readonly began: number[];
   readonly ended: number[];
-  /**
-   * When those ended that a working system served: with success, or with a normal result such as a
-   * failed compare-and-set.
-   */
+  /** The end times of the served requests. A failed compare-and-set counts as served. */
   readonly served: number[];
-  /** When those began that were not served, or only after a long wait. */
+  /** The start times of the requests that were not served, or only after a long wait. */
   readonly unserved: number[];
 }
 
 const minOutageNs = 1e9;
 /** A wait for a result that is long enough to be part of an outage. */
 export const longWaitNs = minOutageNs / 2;
-/** "Almost none" is at most this share of the usual throughput. */
+/** A slow period has at most this share of the usual throughput. */
 const maxServedShare = 0.1;
 /** Service for longer than this separates two outages. */
 const maxReliefNs = 0.5e9;
@@ -39,15 +41,24 @@ const aftermathNs = 2e9;
  * just ended while none was active.
  */
 export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly number[]): number[] {
-  const covers = (fault: FaultRecord, timeNs: number, afterNs: number): boolean =>
-    mayHaveEffect(fault) && fault.startTime <= timeNs && timeNs <= endOf(fault) + afterNs;
-  const quietNs = timesNs.filter((timeNs) => !faults.some((fault) => covers(fault, timeNs, 0)));
-  const isBlamed = (fault: FaultRecord): boolean =>
-    timesNs.some((timeNs) => covers(fault, timeNs, 0)) || quietNs.some((timeNs) => covers(fault, timeNs, aftermathNs));
-  return faults.flatMap((fault, index) => (isBlamed(fault) ? [index] : []));
+  const faultFreeTimesNs = timesNs.filter((timeNs) => !faults.some((fault) => isActiveAt(fault, timeNs)));
+  return faults.flatMap((fault, index) => {
+    const isBlamed =
+      timesNs.some((timeNs) => isActiveAt(fault, timeNs)) ||
+      faultFreeTimesNs.some((timeNs) => isActiveAt(fault, timeNs, aftermathNs));
+    return isBlamed ? [index] : [];
+  });
 }
 
-/** See `Finding.nearby`. `timesNs` are those of an anomaly's operations. */
+/** Whether an effective fault was active at a time, or ended at most `graceNs` before it. */
+function isActiveAt(fault: FaultRecord, timeNs: number, graceNs = 0): boolean {
+  return mayHaveEffect(fault) && fault.startTime <= timeNs && timeNs <= endOf(fault) + graceNs;
+}
+
+/**
+ * Returns the faults that were active between the first and last of an anomaly's operations, whose
+ * times are `timesNs`. Failing that, returns the last fault that ended before them, if any.
+ */
 export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly number[]): Finding['nearby'] {
   const begun = faults.filter((fault) => mayHaveEffect(fault) && timesNs.some((timeNs) => fault.startTime <= timeNs));
   const between = begun.filter((fault) => timesNs.some((timeNs) => timeNs <= endOf(fault)));
@@ -59,7 +70,7 @@ export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly num
 }
 
 /**
- * Says that no fault was active at a finding's marks, and names those that may have caused it
+ * Says that no fault was active at the time of a finding, and names those that may have caused it
  * nevertheless.
  */
 export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Finding): string {
@@ -75,8 +86,8 @@ export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Find
  * below a tenth of the usual. They decide no verdict.
  */
 export function findOutages(requests: RequestTimes, faults: readonly FaultRecord[]): Outage[] {
-  const served = Float64Array.from(requests.served).sort();
-  const periods = slowPeriods(requests, served).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
+  const servedNs = Float64Array.from(requests.served).sort();
+  const periods = slowPeriods(requests, servedNs).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
 
   return periods.flatMap((period) => {
     const { fromNs, toNs } = period;
@@ -85,7 +96,9 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
     );
     const related = overlapping.length > 0 ? overlapping : faultsAt(faults, [fromNs]);
 
-    const isStartup = fromNs < (served[0] ?? 0) && related.length === 0;
+    // A wait for the very first result is the system starting, unless a fault explains it.
+    const firstServedNs = servedNs[0] ?? 0;
+    const isStartup = fromNs < firstServedNs && related.length === 0;
     // Without a request sent in vain, the clients were only polling slowly or waiting for an old
     // request.
     const isIdle = !requests.unserved.some((beganNs) => fromNs <= beganNs && beganNs < toNs);
@@ -96,43 +109,60 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
 type Period = Omit<Outage, 'faults'>;
 
 /**
- * Finds the long gaps between the sorted times in `served`, and joins those with little service
+ * Finds the long gaps between the sorted times `servedNs`, and joins those with little service
  * between them. At a usual 100 results per second, a gap of 0.1 s is long. Results at 5.0, 7.0,
  * 7.01 and 9.0 s then give one period from 5 to 9 s, in which two requests were served.
  */
-function slowPeriods(requests: RequestTimes, served: Float64Array): Period[] {
-  const longGapNs = 1e9 / (maxServedShare * usualThroughput(served));
+function slowPeriods(requests: RequestTimes, servedNs: Float64Array): Period[] {
+  const longGapNs = 1e9 / (maxServedShare * usualThroughput(servedNs));
   const periods: Period[] = [];
-  let servedSinceLast = 0;
 
-  const addGap = (fromNs: number, toNs: number, { hasEnded }: Pick<Period, 'hasEnded'>): void => {
-    if (toNs - fromNs < longGapNs) {
-      return;
-    }
+  for (const { fromNs, toNs, hasEnded, servedBefore } of longGaps(requests, servedNs, longGapNs)) {
     const last = periods.at(-1);
-    const count = (last?.served ?? 0) + servedSinceLast;
-    const followsLast = last?.hasEnded === true && fromNs - last.toNs <= maxReliefNs;
-    // Join the two if the whole still averages at most one result per long gap.
-    if (followsLast && count * longGapNs <= toNs - last.fromNs) {
-      periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served: count, hasEnded };
-    } else {
-      periods.push({ fromNs, toNs, served: 0, hasEnded });
+    if (last?.hasEnded && fromNs - last.toNs <= maxReliefNs) {
+      // Join the two if the whole still averages at most one result per long gap.
+      const served = last.served + servedBefore;
+      if (served * longGapNs <= toNs - last.fromNs) {
+        periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served, hasEnded };
+        continue;
+      }
     }
-    servedSinceLast = 0;
-  };
-
-  let next = 0;
-  for (const { beginNs, endNs } of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
-    let fromNs = beginNs;
-    servedSinceLast = 0;
-    for (; next < served.length && served[next]! <= endNs; next++) {
-      addGap(fromNs, served[next]!, { hasEnded: true });
-      fromNs = served[next]!;
-      servedSinceLast++;
-    }
-    addGap(fromNs, endNs, { hasEnded: false });
+    periods.push({ fromNs, toNs, served: 0, hasEnded });
   }
   return periods;
+}
+
+interface Gap {
+  readonly fromNs: number;
+  readonly toNs: number;
+  /** True if a result ended the gap, and false if the clients stopped first. */
+  readonly hasEnded: boolean;
+  /** The number of results since the previous long gap, or since the clients became busy. */
+  readonly servedBefore: number;
+}
+
+/** Returns the gaps of at least `longGapNs`, in order. */
+function longGaps(requests: RequestTimes, servedNs: Float64Array, longGapNs: number): Gap[] {
+  const gaps: Gap[] = [];
+  let nextResult = 0;
+  for (const { beginNs, endNs } of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
+    let fromNs = beginNs;
+    let servedBefore = 0;
+    for (; nextResult < servedNs.length && servedNs[nextResult]! <= endNs; nextResult++) {
+      const toNs = servedNs[nextResult]!;
+      if (toNs - fromNs >= longGapNs) {
+        gaps.push({ fromNs, toNs, hasEnded: true, servedBefore });
+        servedBefore = 0;
+      }
+      fromNs = toNs;
+      servedBefore++;
+    }
+
+    if (endNs - fromNs >= longGapNs) {
+      gaps.push({ fromNs, toNs: endNs, hasEnded: false, servedBefore });
+    }
+  }
+  return gaps;
 }
 
 /**
@@ -140,12 +170,12 @@ function slowPeriods(requests: RequestTimes, served: Float64Array): Period[] {
  * outage, it is the time of a failover.
  */
 export function withPauses(faults: readonly FaultRecord[], requests: RequestTimes): FaultRecord[] {
-  const served = Float64Array.from(requests.served).sort();
+  const servedNs = Float64Array.from(requests.served).sort();
   return faults.map((fault) => {
     // The results during the fault, plus the last one before it and the first one after it.
-    const lastBefore = Math.max(0, countUpTo(served, fault.startTime) - 1);
-    const firstAfter = countUpTo(served, endOf(fault));
-    const around = served.subarray(lastBefore, firstAfter + 1);
+    const lastBefore = Math.max(0, countUpTo(servedNs, fault.startTime) - 1);
+    const firstAfter = countUpTo(servedNs, endOf(fault));
+    const around = servedNs.subarray(lastBefore, firstAfter + 1);
     return around.length < 2 ? fault : { ...fault, longestPauseNs: longestGapNs(around) };
   });
 }
@@ -166,9 +196,9 @@ function longestGapNs(sortedNs: Float64Array): number {
  * The operations served per second while the system works: the upper quartile of the seconds in
  * which any were.
  */
-function usualThroughput(served: Float64Array): number {
+function usualThroughput(servedNs: Float64Array): number {
   const counts = new Map<number, number>();
-  for (const time of served) {
+  for (const time of servedNs) {
     const second = Math.floor(time / 1e9);
     counts.set(second, (counts.get(second) ?? 0) + 1);
   }
@@ -201,6 +231,7 @@ function busyPeriods({ began, ended }: RequestTimes, idleNs: number): BusyPeriod
   return periods;
 }
 
+/** When a fault ended. One without a recorded end lasts forever. */
 function endOf({ endTime }: FaultRecord): number {
   return endTime ?? Number.POSITIVE_INFINITY;
 }
@@ -255,7 +286,24 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
     return 'no';
   }
 
-  let answer = 'yes';
+  const threat = findQuorumThreat(faults, fault);
+  if (threat === null) {
+    return 'yes';
+  }
+  const answer = threat.isLost ? 'no' : 'uncertain';
+  return `${answer}, together with ${nameFaults(faults, threat.others)}`;
+}
+
+/** Other faults that, together with a given one, may have left no healthy majority. */
+interface QuorumThreat {
+  readonly others: readonly number[];
+  /** Whether the majority was certainly lost. */
+  readonly isLost: boolean;
+}
+
+/** Returns the first certain loss of the majority during a fault, or else the last possible one. */
+function findQuorumThreat(faults: readonly FaultRecord[], fault: FaultRecord): QuorumThreat | null {
+  let threat: QuorumThreat | null = null;
   // The set of active faults grows only when a fault starts.
   for (const { startTime } of faults) {
     const active = faults.filter((other) => other.startTime <= startTime && endOf(other) > startTime);
@@ -269,12 +317,12 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
 
     const hitsHalf = fault.nodeCount !== undefined && 2 * affectedNodes(active).size >= fault.nodeCount;
     const isLost = hitsHalf || active.some(({ leavesQuorum }) => !leavesQuorum);
-    answer = `${isLost ? 'no' : 'uncertain'}, together with ${nameFaults(faults, others)}`;
+    threat = { others, isLost };
     if (isLost) {
       break;
     }
   }
-  return answer;
+  return threat;
 }
 
 /** Names faults as all outputs number them, such as `F1 (partition) and F2 (kill)`. */

@@ -11,6 +11,9 @@
 //   T2 -wr-> T3    allowsRwNext
 //   T3 -rw-> T4    hasSecondRw
 //   T4 -ww-> T1    hasSecondRw and allowsRwNext: the anchor may follow, so this is a cycle
+//
+// A component numbers its transactions first. Its other nodes are *helpers*, which only bundle
+// edges (`graph.ts`): a path from one transaction through helpers to the next counts as one edge.
 
 import { addToList } from '../../../base/multimap.ts';
 import type { Budget } from '../../budget.ts';
@@ -54,13 +57,13 @@ export type CycleSearchResult = readonly CycleStep[] | 'absent' | 'undecided';
  * The maximum number of edges a search traverses while trying to shorten a cycle it has already
  * found.
  */
-const maxShortenSteps = 2e7;
+const maxEdgesToShorten = 2e7;
 
 /**
  * The maximum number of edges a search traverses to find its first cycle. The limit counts edges
  * rather than time so that the verdict depends only on the history.
  */
-const maxSearchSteps = 1e9;
+const maxEdgesToFind = 1e9;
 
 /**
  * Bit flags that summarize the path followed so far:
@@ -110,9 +113,25 @@ function patternOf(cycleClass: CycleClass, scope: Scope): Pattern {
 /** The pairs that the search has reached by paths of one length, and has yet to expand. */
 interface Frontier {
   /** The number of edges between transactions on these paths, including the anchor. */
-  readonly length: number;
+  readonly pathLength: number;
   readonly helpers: number[];
   readonly transactions: number[];
+}
+
+/** Anchors as two columns: anchor `i` leads from `tails[i]` to `heads[i]`. */
+interface Anchors {
+  readonly heads: Int32Array;
+  readonly tails: Int32Array;
+}
+
+interface Closability {
+  /**
+   * For each anchor, 1 if allowed edges lead from its head back to its tail. Null if finding out
+   * took too long.
+   */
+  readonly isClosable: Uint8Array | null;
+  /** Each node's position in a topological order of the allowed edges, if one was computed. */
+  readonly ranks: Int32Array | null;
 }
 
 /** The searches in one component, which share their working memory. */
@@ -122,50 +141,51 @@ export class CycleSearch {
   /** For each transaction in the whole graph, 1 if it writes anything. */
   readonly #isUpdate: Uint8Array;
   /** For each pair, the number of the last search that visited it. */
-  readonly #visits: Int32Array;
+  readonly #visitedInSearch: Int32Array;
   /** For each pair, the pair from which the search reached it, or `none`. */
   readonly #parents: Int32Array;
   /** For each (node, state) pair, the kind of edge by which the search reached it. */
-  readonly #kinds: Uint8Array;
+  readonly #arrivalKinds: Uint8Array;
   /**
-   * Marks the goals of the current breadth-first search, which are the nodes with an edge that
-   * would close the cycle. A node is a goal if its entry equals the current search number, so the
-   * array never needs clearing.
+   * For each node, the number of the last search in which it was a tail. Storing the number, and
+   * not a flag, means that the array never needs clearing.
    */
-  readonly #tails: Int32Array;
+  readonly #tailInSearch: Int32Array;
   /**
-   * Each node's position in a topological order. The search skips nodes that come after all of its
-   * goals, because they cannot lead back to close the cycle. Null if this pruning is disabled.
+   * Each node's *rank*: its position in a topological order. The search skips nodes that rank above
+   * all tails, because they cannot lead back to one. Null if this pruning is disabled.
    */
-  #order: Int32Array | null = null;
-  /** The highest position in `#order` of any goal of the current search. */
+  #ranks: Int32Array | null = null;
+  /** The highest rank of any tail of the current search. */
   #maxRank = 0;
   /** The number of the current breadth-first search. */
   #searchNumber = 0;
   /** The edges that the current `find` has traversed. */
-  #steps = 0;
+  #edgesTraversed = 0;
 
   constructor(subgraph: Subgraph, isUpdate: Uint8Array, budget: Pick<Budget, 'deadlineReached'>) {
     this.#subgraph = subgraph;
     this.#isUpdate = isUpdate;
     this.#budget = budget;
     const count = subgraph.nodes.length;
-    this.#visits = new Int32Array(count * stateCount);
+    this.#visitedInSearch = new Int32Array(count * stateCount);
     this.#parents = new Int32Array(count * stateCount);
-    this.#kinds = new Uint8Array(count * stateCount);
-    this.#tails = new Int32Array(count);
+    this.#arrivalKinds = new Uint8Array(count * stateCount);
+    this.#tailInSearch = new Int32Array(count);
   }
 
   find(cycleClass: CycleClass, scope: Scope): CycleSearchResult {
     const pattern = patternOf(cycleClass, scope);
-    const anchors = this.#anchorsOf(pattern);
-    if (anchors === null) {
+    const anchors = findAnchors(this.#subgraph.graph, cycleClass);
+    const { isClosable, ranks } = this.#findClosable(pattern, anchors);
+    if (isClosable === null) {
       return 'undecided';
     }
+    this.#ranks = ranks;
 
     let best: readonly CycleStep[] | null = null;
-    this.#steps = 0;
-    for (const [head, tails] of anchors) {
+    this.#edgesTraversed = 0;
+    for (const [head, tails] of tailsByHead(anchors, isClosable)) {
       // Only a shorter cycle is of interest, and none has fewer than two edges.
       const maxLength: number = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
       if (maxLength < 2) {
@@ -173,64 +193,31 @@ export class CycleSearch {
       }
       best = this.#searchFrom(head, tails, pattern, maxLength) ?? best;
 
-      if (best !== null && (this.#steps > maxShortenSteps || this.#budget.deadlineReached())) {
+      if (best !== null && (this.#edgesTraversed > maxEdgesToShorten || this.#budget.deadlineReached())) {
         break;
       }
-      if (best === null && this.#isOverBudget(this.#steps)) {
+      if (best === null && this.#isOverBudget(this.#edgesTraversed)) {
         return 'undecided';
       }
     }
     return best ?? 'absent';
   }
 
-  /**
-   * Finds the edges from which to start searching: those of the kind that the cycle class requires,
-   * and whose target has an allowed path back to their source. Returns a map from each target to
-   * its sources, or null if this takes too long.
-   */
-  #anchorsOf(pattern: Pattern): Map<number, number[]> | null {
-    const { graph } = this.#subgraph;
-    const tails = new IntList();
-    const heads = new IntList();
-    forEachEdge(graph, (tail, head, kind) => {
-      if (kind === pattern.cycleClass.anchor) {
-        tails.push(tail);
-        heads.push(head);
-      }
-    });
-
-    const closes = this.#findClosable(pattern, heads.view(), tails.view());
-    if (closes === null) {
-      return null;
-    }
-
-    const anchors = new Map<number, number[]>();
-    closes.forEach((isClosing, anchor) => {
-      if (isClosing === 1) {
-        addToList(anchors, heads.at(anchor), tails.at(anchor));
-      }
-    });
-    return anchors;
-  }
-
-  /**
-   * For each edge from which a cycle search could start, determines whether allowed edges lead from
-   * its target back to its source.
-   */
-  #findClosable({ cycleClass, allowed }: Pattern, heads: Int32Array, tails: Int32Array): Uint8Array | null {
+  /** Determines which anchors are worth a search. */
+  #findClosable({ cycleClass, allowed }: Pattern, { heads, tails }: Anchors): Closability {
     const { beforeRw, updatesOnly } = cycleClass;
     const { graph } = this.#subgraph;
-    this.#order = null;
 
     // If paths may follow rw edges, the anchor is an edge like any other: it lies on a cycle if its
     // ends are in one component.
     if (hasKind(allowed, edgeKinds.rw) && !updatesOnly) {
       const components = findComponents(productGraph(graph, allowed, beforeRw));
       const headCopy = copyEnteredBy(edgeKinds.rw, beforeRw);
-      return Uint8Array.from(heads, (head, anchor) => {
+      const isClosable = Uint8Array.from(heads, (head, anchor) => {
         const tail = tails[anchor]!;
-        return components[productNode(head, headCopy)] === components[productNode(tail, 1)] ? 1 : 0;
+        return components[productNode(head, headCopy)] === components[productNode(tail, rwAllowedCopy)] ? 1 : 0;
       });
+      return { isClosable, ranks: null };
     }
 
     // Otherwise, look for a path back in the graph of allowed edges. Its order also prunes the
@@ -239,23 +226,27 @@ export class CycleSearch {
       graph,
       (kind, from) => hasKind(allowed, kind) && !(updatesOnly && this.#isReadOnly(from)),
     );
-    this.#order = topologicalOrder(paths);
-    return checkReachability(paths, this.#order, { sources: heads, targets: tails }, (steps) =>
-      this.#isOverBudget(steps),
+    const ranks = topologicalOrder(paths);
+    const isClosable = checkReachability(paths, ranks, { sources: heads, targets: tails }, (edgesTraversed) =>
+      this.#isOverBudget(edgesTraversed),
     );
+    return { isClosable, ranks };
   }
 
-  #isOverBudget(steps: number): boolean {
-    return steps > maxSearchSteps || this.#budget.deadlineReached();
+  #isOverBudget(edgesTraversed: number): boolean {
+    return edgesTraversed > maxEdgesToFind || this.#budget.deadlineReached();
   }
 
   #isReadOnly(node: number): boolean {
-    const { nodes, transactions } = this.#subgraph;
-    return node < transactions && this.#isUpdate[nodes[node]!] === 0;
+    return this.#isTransaction(node) && this.#isUpdate[this.#subgraph.nodes[node]!] === 0;
+  }
+
+  #isTransaction(node: number): boolean {
+    return node < this.#subgraph.transactions;
   }
 
   #rankOf(node: number): number {
-    return this.#order === null ? 0 : this.#order[node]!;
+    return this.#ranks === null ? 0 : this.#ranks[node]!;
   }
 
   /**
@@ -271,19 +262,19 @@ export class CycleSearch {
     this.#searchNumber++;
     this.#maxRank = 0;
     for (const tail of tails) {
-      this.#tails[tail] = this.#searchNumber;
+      this.#tailInSearch[tail] = this.#searchNumber;
       this.#maxRank = Math.max(this.#maxRank, this.#rankOf(tail));
     }
 
     const { anchor, beforeRw } = pattern.cycleClass;
     const start = pairOf(head, hasKind(beforeRw, anchor) ? allowsRwNext : 0);
-    this.#visits[start] = this.#searchNumber;
+    this.#visitedInSearch[start] = this.#searchNumber;
     this.#parents[start] = none;
-    let frontier: Frontier = { length: 1, helpers: [], transactions: [] };
+    let frontier: Frontier = { pathLength: 1, helpers: [], transactions: [] };
     this.#enqueue(frontier, start);
 
-    while (frontier.length <= maxLength && !isEmpty(frontier)) {
-      const next: Frontier = { length: frontier.length + 1, helpers: [], transactions: [] };
+    while (frontier.pathLength <= maxLength && !isEmpty(frontier)) {
+      const next: Frontier = { pathLength: frontier.pathLength + 1, helpers: [], transactions: [] };
       while (!isEmpty(frontier)) {
         // An edge that leaves a helper node continues an edge that was already counted. So helper
         // nodes go first, and what they reach joins the same frontier.
@@ -313,7 +304,7 @@ export class CycleSearch {
     }
 
     for (let i = starts[node]!; i < starts[node + 1]!; i++) {
-      this.#steps++;
+      this.#edgesTraversed++;
       const kind = edgeKindOf(edges[i]!);
       const state = nextState(stateOf(pair), kind, pattern);
       if (state === none) {
@@ -322,17 +313,17 @@ export class CycleSearch {
 
       const target = targetOf(edges[i]!);
       const next = pairOf(target, state);
-      if (this.#visits[next] === this.#searchNumber || this.#rankOf(target) > this.#maxRank) {
+      if (this.#visitedInSearch[next] === this.#searchNumber || this.#rankOf(target) > this.#maxRank) {
         continue;
       }
-      this.#visits[next] = this.#searchNumber;
+      this.#visitedInSearch[next] = this.#searchNumber;
       this.#parents[next] = pair;
-      this.#kinds[next] = kind;
+      this.#arrivalKinds[next] = kind;
 
-      const isGoal = this.#tails[target] === this.#searchNumber && (state & goalState) === goalState;
+      const isGoal = this.#tailInSearch[target] === this.#searchNumber && (state & goalState) === goalState;
       if (!isGoal) {
         this.#enqueue(into, next);
-      } else if (into.length <= maxLength) {
+      } else if (into.pathLength <= maxLength) {
         const cycle = this.#trace(next, cycleClass.anchor);
         if (cycle !== null) {
           return cycle;
@@ -343,7 +334,7 @@ export class CycleSearch {
   }
 
   #enqueue(frontier: Frontier, pair: number): void {
-    if (nodeOf(pair) < this.#subgraph.transactions) {
+    if (this.#isTransaction(nodeOf(pair))) {
       frontier.transactions.push(pair);
     } else {
       frontier.helpers.push(pair);
@@ -356,36 +347,59 @@ export class CycleSearch {
    * transaction twice.
    */
   #trace(last: number, anchor: number): readonly CycleStep[] | null {
-    const { nodes, transactions } = this.#subgraph;
+    const { nodes } = this.#subgraph;
     const tail = nodeOf(last);
     const path: { readonly node: number; readonly kind: number }[] = [];
     for (let pair = last; pair !== none; pair = this.#parents[pair]!) {
-      path.push({ node: nodeOf(pair), kind: this.#kinds[pair]! });
+      path.push({ node: nodeOf(pair), kind: this.#arrivalKinds[pair]! });
     }
     path.reverse();
 
     const steps: CycleStep[] = [];
     let from = tail;
     let kind = anchor;
-    path.forEach((hop, i) => {
+    for (const [i, hop] of path.entries()) {
       // A path through helper nodes counts as a single edge and takes its kind from the path's
       // first edge.
       if (i > 0 && !isHelperEdge(hop.kind)) {
         kind = hop.kind;
       }
-      const isInnerHelper = hop.node >= transactions && i < path.length - 1;
+      const isInnerHelper = !this.#isTransaction(hop.node) && i < path.length - 1;
       if (isInnerHelper) {
-        return;
+        continue;
       }
       const source = nodes[from]!;
       const target = nodes[hop.node]!;
       steps.push({ from: source, to: target, kind: kindNames[kind]! });
       from = hop.node;
-    });
+    }
 
     const isSimple = new Set(steps.map((step) => step.from)).size === steps.length;
     return isSimple ? steps : null;
   }
+}
+
+function findAnchors(graph: Graph, cycleClass: CycleClass): Anchors {
+  const tails = new IntList();
+  const heads = new IntList();
+  forEachEdge(graph, (tail, head, kind) => {
+    if (kind === cycleClass.anchor) {
+      tails.push(tail);
+      heads.push(head);
+    }
+  });
+  return { heads: heads.view(), tails: tails.view() };
+}
+
+/** Groups the closable anchors by head, because one search serves all anchors with that head. */
+function tailsByHead({ heads, tails }: Anchors, isClosable: Uint8Array): Map<number, number[]> {
+  const groups = new Map<number, number[]>();
+  for (let anchor = 0; anchor < isClosable.length; anchor++) {
+    if (isClosable[anchor] === 1) {
+      addToList(groups, heads[anchor]!, tails[anchor]!);
+    }
+  }
+  return groups;
 }
 
 function isEmpty({ helpers, transactions }: Frontier): boolean {
@@ -411,10 +425,14 @@ function nextState(state: number, kind: number, { cycleClass, allowed, scopeMask
   return hasKind(scopeMask, kind) ? next | hasScopeEdge : next;
 }
 
+/** The two copies of each node in the `productGraph`. */
+const rwForbiddenCopy = 0;
+const rwAllowedCopy = 1;
+
 /**
  * Builds a graph that enforces the cycle class's rule about which edges may precede an rw edge.
- * Each node `n` has two copies. Copy `2n + 1` is entered by edges that may precede an rw edge, and
- * only this copy has outgoing rw edges. All other edges enter copy `2n`.
+ * Each node has two copies. Edges that may precede an rw edge enter `rwAllowedCopy`, and only this
+ * copy has outgoing rw edges. All other edges enter `rwForbiddenCopy`.
  *
  * Every cycle in this graph therefore obeys the rule. It may pass through both copies of a node,
  * but then it contains a shorter cycle that also obeys the rule.
@@ -425,8 +443,8 @@ function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
     if (!hasKind(allowed, kind)) {
       return;
     }
-    for (const fromCopy of [0, 1]) {
-      if (kind === edgeKinds.rw && fromCopy === 0) {
+    for (const fromCopy of [rwForbiddenCopy, rwAllowedCopy]) {
+      if (kind === edgeKinds.rw && fromCopy === rwForbiddenCopy) {
         continue;
       }
       const toCopy = isHelperEdge(kind) ? fromCopy : copyEnteredBy(kind, beforeRw);
@@ -441,6 +459,6 @@ function productNode(node: number, copy: number): number {
 }
 
 /** Returns the copy of its target that an edge enters in the `productGraph`. */
-function copyEnteredBy(kind: number, beforeRw: number): 0 | 1 {
-  return hasKind(beforeRw, kind) ? 1 : 0;
+function copyEnteredBy(kind: number, beforeRw: number): number {
+  return hasKind(beforeRw, kind) ? rwAllowedCopy : rwForbiddenCopy;
 }

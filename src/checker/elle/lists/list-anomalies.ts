@@ -1,8 +1,12 @@
 // The anomalies of list histories that show without a dependency graph, such as a read of an
 // element that a failed transaction appended. The README has a table of their names.
 //
-// A *mop* is the number of a micro-operation, and a *version* that of an appended element
-// (`transactions.ts`). A read's result is stored as a prefix of a *chain* (`lists.ts`).
+// Terms (each of these things is represented by a number):
+// - A *mop* (micro-operation) is one read or append. It indexes the columns of `Transactions`.
+// - A *version* is an appended element.
+// - A *list* is the result of a read, stored as a prefix of a *chain* (`lists.ts`). It is
+//   *compatible* if it is a prefix of the longest list read from its key.
+// - A key is *ambiguous* if several transactions may have appended the same element to it.
 
 import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';
@@ -55,7 +59,7 @@ class ListScan {
    */
   readonly #intermediate: Uint8Array;
   /** For each micro-operation, its transaction's previous one on the same key, or `none`. */
-  readonly #previous: Int32Array;
+  readonly #previousOnKey: Int32Array;
 
   constructor(order: ListOrder, report: ReportAnomaly) {
     this.#order = order;
@@ -65,7 +69,7 @@ class ListScan {
     this.#abortedAt = firstMatches(order, (version) => versions.isAborted(version));
     this.#garbageAt = firstMatches(order, (version) => versions.isGarbage(version));
     this.#intermediate = intermediateWrites(order.transactions);
-    this.#previous = linkMopsByKey(order.transactions);
+    this.#previousOnKey = linkMopsByKey(order.transactions);
   }
 
   /**
@@ -77,8 +81,8 @@ class ListScan {
     const { owners, writes, keys, operands, versions } = this.#transactions;
     const contradicted = new Set<number>();
     for (let mop = 0; mop < owners.length; mop++) {
-      const read = operands[mop]!;
-      if (writes[mop] === 1 || lists.length(read) === 0) {
+      const list = operands[mop]!;
+      if (writes[mop] === 1 || lists.length(list) === 0) {
         continue;
       }
       const key = keys[mop]!;
@@ -88,7 +92,7 @@ class ListScan {
       this.#checkElements(mop);
 
       // One contradiction is enough for a key: many later reads would repeat it.
-      if (!isCompatible(this.#order, read) && !contradicted.has(key)) {
+      if (!isCompatible(this.#order, list) && !contradicted.has(key)) {
         contradicted.add(key);
         this.#reportIncompatible(mop);
       }
@@ -99,25 +103,25 @@ class ListScan {
   #checkElements(mop: number): void {
     const { lists } = this.#order;
     const { owners, operands, versions } = this.#transactions;
-    const read = operands[mop]!;
-    if (lists.duplicateAt(read) !== none) {
-      this.#reportDuplicate(mop, lists.duplicateAt(read));
+    const list = operands[mop]!;
+    if (lists.duplicateAt(list) !== none) {
+      this.#reportDuplicate(mop, lists.duplicateAt(list));
     }
 
     // The read is a prefix of its chain, so it has a bad element only if it reaches that far.
-    const length = lists.length(read);
-    const chain = lists.chain(read);
+    const length = lists.length(list);
+    const chain = lists.chain(list);
     const elements = lists.versionsOf(chain);
-    const aborted = this.#abortedAt[chain]!;
-    if (aborted !== none && aborted < length) {
-      this.#reportAbortedRead(mop, elements[aborted]!);
+    const abortedPosition = this.#abortedAt[chain]!;
+    if (abortedPosition !== none && abortedPosition < length) {
+      this.#reportAbortedRead(mop, elements[abortedPosition]!);
     }
-    const garbage = this.#garbageAt[chain]!;
-    if (garbage !== none && garbage < length) {
-      this.#reportGarbage(mop, elements[garbage]!);
+    const garbagePosition = this.#garbageAt[chain]!;
+    if (garbagePosition !== none && garbagePosition < length) {
+      this.#reportGarbage(mop, elements[garbagePosition]!);
     }
 
-    const lastAppend = versions.writers.at(lists.last(read));
+    const lastAppend = versions.writers.at(lists.last(list));
     if (lastAppend !== none && this.#intermediate[lastAppend] === 1 && owners[lastAppend] !== owners[mop]) {
       this.#reportIntermediate(mop, lastAppend);
     }
@@ -151,16 +155,16 @@ class ListScan {
     let hasFutureRead = false;
 
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
-      if (this.#previous[mop] === none) {
+      if (this.#previousOnKey[mop] === none) {
         continue;
       }
       if (writes[mop] === 1) {
         if (!hasFutureRead) {
           hasFutureRead = this.#reportIfReadEarlier(mop);
         }
-        const read = updates.addWrite(mop, this.#previous);
-        if (read !== none) {
-          this.#checkUpdate(read, mop);
+        const readMop = updates.addWrite(mop, this.#previousOnKey);
+        if (readMop !== none) {
+          this.#checkUpdate(readMop, mop);
         }
       } else if (!this.#isInternallyConsistent(mop)) {
         if (this.#missesOwnWrite(mop)) {
@@ -205,7 +209,7 @@ class ListScan {
 
   #reportDuplicate(mop: number, position: number): void {
     this.#reportRead('duplicate-elements', mop, () => {
-      const element = this.#elementAt(mop, position);
+      const element = this.#formatElementAt(mop, position);
       return { detail: `, where ${element} appears twice although it was appended once`, element };
     });
   }
@@ -225,20 +229,20 @@ class ListScan {
     this.#reportRead('garbage-read', mop, () => {
       const element = versions.format(version);
       const origin = versions.originHint(version, '--partial');
-      return { detail: `, but no transaction appended ${element} to ${this.#key(mop)}${origin}`, element };
+      return { detail: `, but no transaction appended ${element} to ${this.#formatKey(mop)}${origin}`, element };
     });
   }
 
-  #reportIntermediate(mop: number, write: number): void {
+  #reportIntermediate(mop: number, appendMop: number): void {
     const { owners, operands, versions, keys, writes } = this.#transactions;
     this.#reportRead('G1b', mop, () => {
-      const writer = owners[write]!;
+      const writer = owners[appendMop]!;
       // Find the writer's next append to the key. There is one, since this append is intermediate.
-      let next = write + 1;
-      while (writes[next] !== 1 || keys[next] !== keys[write]) {
+      let next = appendMop + 1;
+      while (writes[next] !== 1 || keys[next] !== keys[appendMop]) {
         next++;
       }
-      const element = versions.format(operands[write]!);
+      const element = versions.format(operands[appendMop]!);
       const later = versions.format(operands[next]!);
       const name = txnName(this.#transactions, writer);
       const detail = `, which ends with the intermediate append of ${element} by ${name}, which later appended ${later}`;
@@ -252,8 +256,8 @@ class ListScan {
     this.#reportRead('incompatible-order', mop, () => {
       const common = sharedLengths[lists.chain(operands[mop]!)]!;
       const other = findLongerRead(this.#order, keys[mop]!, common);
-      const element = this.#elementAt(mop, common);
-      const otherElement = this.#elementAt(other, common);
+      const element = this.#formatElementAt(mop, common);
+      const otherElement = this.#formatElementAt(other, common);
       const difference = `at position ${common + 1}, the first has ${element} and the second ${otherElement}`;
       const detail = `, but ${this.#describeRead(other)}: neither is a prefix of the other; ${difference}`;
       return { detail, others: [owners[other]!] };
@@ -261,18 +265,18 @@ class ListScan {
   }
 
   /**
-   * Returns what a read should return, by its own transaction: the result of the `earlierRead` of
+   * Returns what a read should return, by its own transaction: the `earlierList` it read from
    * the key (`none` if there was none), followed by the versions `appended` since.
    */
-  #expectationOf(mop: number): { readonly earlierRead: number; readonly appended: readonly number[] } {
+  #expectationOf(mop: number): { readonly earlierList: number; readonly appended: readonly number[] } {
     const { operands, writes } = this.#transactions;
     const appended: number[] = [];
-    let before = this.#previous[mop]!;
-    while (before !== none && writes[before] === 1) {
-      appended.push(operands[before]!);
-      before = this.#previous[before]!;
+    let earlier = this.#previousOnKey[mop]!;
+    while (earlier !== none && writes[earlier] === 1) {
+      appended.push(operands[earlier]!);
+      earlier = this.#previousOnKey[earlier]!;
     }
-    return { earlierRead: before === none ? none : operands[before]!, appended: appended.reverse() };
+    return { earlierList: earlier === none ? none : operands[earlier]!, appended: appended.reverse() };
   }
 
   /**
@@ -282,19 +286,19 @@ class ListScan {
    */
   #isInternallyConsistent(mop: number): boolean {
     const { lists } = this.#order;
-    const { earlierRead, appended } = this.#expectationOf(mop);
-    const read = this.#transactions.operands[mop]!;
-    const chain = lists.chain(read);
-    const prefixLength = lists.length(read) - appended.length;
+    const { earlierList, appended } = this.#expectationOf(mop);
+    const list = this.#transactions.operands[mop]!;
+    const chain = lists.chain(list);
+    const prefixLength = lists.length(list) - appended.length;
     if (prefixLength < 0) {
       return false;
     }
 
-    if (earlierRead !== none) {
-      if (lists.length(earlierRead) !== prefixLength) {
+    if (earlierList !== none) {
+      if (lists.length(earlierList) !== prefixLength) {
         return false;
       }
-      const earlierChain = lists.chain(earlierRead);
+      const earlierChain = lists.chain(earlierList);
       if (prefixLength > 0 && chain !== earlierChain && lists.commonPrefixLength(chain, earlierChain) < prefixLength) {
         return false;
       }
@@ -304,12 +308,12 @@ class ListScan {
 
   #reportInconsistent(kind: 'missed-own-write' | 'internal', mop: number): void {
     this.#reportRead(kind, mop, () => {
-      const { earlierRead, appended } = this.#expectationOf(mop);
+      const { earlierList, appended } = this.#expectationOf(mop);
       const ownAppends = appended.map((version) => this.#transactions.versions.values[version]!);
       const expected =
-        earlierRead === none
+        earlierList === none
           ? `a list that ends with ${formatElements(ownAppends)}`
-          : formatElements([...this.#order.lists.elements(earlierRead), ...ownAppends]);
+          : formatElements([...this.#order.lists.elements(earlierList), ...ownAppends]);
       return { detail: `, but its own earlier reads and appends imply ${expected}` };
     });
   }
@@ -317,8 +321,8 @@ class ListScan {
   /** Whether a read misses an earlier append by its own transaction. */
   #missesOwnWrite(mop: number): boolean {
     const { operands, writes } = this.#transactions;
-    for (let before = this.#previous[mop]!; before !== none; before = this.#previous[before]!) {
-      if (writes[before] === 1 && !this.#contains(operands[mop]!, operands[before]!)) {
+    for (let earlier = this.#previousOnKey[mop]!; earlier !== none; earlier = this.#previousOnKey[earlier]!) {
+      if (writes[earlier] === 1 && !this.#contains(operands[mop]!, operands[earlier]!)) {
         return true;
       }
     }
@@ -337,28 +341,28 @@ class ListScan {
       return false;
     }
 
-    for (let before = this.#previous[mop]!; before !== none; before = this.#previous[before]!) {
-      const read = operands[before]!;
-      if (writes[before] === 1 || !this.#contains(read, version)) {
+    for (let earlier = this.#previousOnKey[mop]!; earlier !== none; earlier = this.#previousOnKey[earlier]!) {
+      const list = operands[earlier]!;
+      if (writes[earlier] === 1 || !this.#contains(list, version)) {
         continue;
       }
       const detail = `, with ${versions.format(version)}, which it only appended later`;
-      this.#reportRead('future-read', before, () => ({ detail }));
+      this.#reportRead('future-read', earlier, () => ({ detail }));
       return true;
     }
     return false;
   }
 
-  #contains(read: number, version: number): boolean {
+  #contains(list: number, version: number): boolean {
     const { lists, positions } = this.#order;
     const position = positions[version]!;
-    if (lists.chain(read) === none) {
+    if (lists.chain(list) === none) {
       return false;
     }
-    if (isCompatible(this.#order, read)) {
-      return position !== none && position < lists.length(read);
+    if (isCompatible(this.#order, list)) {
+      return position !== none && position < lists.length(list);
     }
-    return lists.versionsOf(lists.chain(read)).slice(0, lists.length(read)).includes(version);
+    return lists.versionsOf(lists.chain(list)).slice(0, lists.length(list)).includes(version);
   }
 
   /**
@@ -370,27 +374,27 @@ class ListScan {
     const { lists, offsets } = this.#order;
     const { keys, operands, versions } = this.#transactions;
     const key = keys[mop]!;
-    const read = operands[mop]!;
-    if (isAmbiguous(versions, key) || !isCompatible(this.#order, read)) {
+    const list = operands[mop]!;
+    if (isAmbiguous(versions, key) || !isCompatible(this.#order, list)) {
       return none;
     }
-    return offsets[key]! + lists.length(read);
+    return offsets[key]! + lists.length(list);
   }
 
   /**
    * Reports G-cursor if another transaction appended to a key between this transaction's read of
    * the key and its append.
    */
-  #checkUpdate(read: number, write: number): void {
+  #checkUpdate(readMop: number, appendMop: number): void {
     const { successors } = this.#order;
     const { owners, operands, versions } = this.#transactions;
-    const version = operands[write]!;
-    const next = successors[this.#slotOf(read)] ?? none;
-    if (next === none || next === owners[write] || hasUnknownPosition(this.#order, version)) {
+    const version = operands[appendMop]!;
+    const next = successors[this.#slotOf(readMop)] ?? none;
+    if (next === none || next === owners[appendMop] || hasUnknownPosition(this.#order, version)) {
       return;
     }
-    this.#reportRead('G-cursor', read, () => {
-      const name = txnName(this.#transactions, owners[write]!);
+    this.#reportRead('G-cursor', readMop, () => {
+      const name = txnName(this.#transactions, owners[appendMop]!);
       const other = txnName(this.#transactions, next);
       const interference = `${other} had appended in between, which ${name} did not see`;
       const detail = ` and then appended ${versions.format(version)} to it, but ${interference}`;
@@ -432,7 +436,7 @@ class ListScan {
   #reportRead(kind: string, mop: number, describe: () => ReadProblem): void {
     this.#report(kind, this.#transactions.owners[mop]!, () => {
       const { detail, others = [], element } = describe();
-      const key = this.#key(mop);
+      const key = this.#formatKey(mop);
       return {
         sentence: `${this.#describeRead(mop)}${detail}.`,
         operations: operationIndices(this.#transactions, [...others, this.#transactions.owners[mop]!]),
@@ -441,9 +445,9 @@ class ListScan {
     });
   }
 
-  #elementAt(mop: number, position: number): string {
-    const read = this.#transactions.operands[mop]!;
-    return formatValue(this.#order.lists.elements(read)[position] ?? '');
+  #formatElementAt(mop: number, position: number): string {
+    const list = this.#transactions.operands[mop]!;
+    return formatValue(this.#order.lists.elements(list)[position] ?? '');
   }
 
   /** Describes a read, such as `T5 read x = [1 2]`. */
@@ -452,7 +456,7 @@ class ListScan {
     return `${reader} read ${formatRead(this.#order, mop)}`;
   }
 
-  #key(mop: number): string {
+  #formatKey(mop: number): string {
     const { keys, versions } = this.#transactions;
     return versions.formatKey(keys[mop]!);
   }

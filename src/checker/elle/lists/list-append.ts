@@ -7,19 +7,26 @@
 //   T1 -wr-> T3, T2 -wr-> T4    a read depends on the writer of its last element
 //   T3 -rw-> T2                 T3 missed the next element
 //
-// Edges carry no reasons, to keep the graph small. The `#explain` methods find them again.
+// Edges carry no reasons, to keep the graph small. `edge-reasons.ts` finds them again.
+//
+// Terms (each of these things is represented by a number):
+// - A *mop* (micro-operation) is one read or append. It indexes the columns of `Transactions`.
+// - A *version* is an appended element. It is *unread* if no read returned it.
+// - A *list* is the result of a read, stored as a prefix of a *chain* (`lists.ts`). It is
+//   *compatible* if it is a prefix of the longest list read from its key.
+// - A key is *ambiguous* if several transactions may have appended the same element to it.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
-import { type Analysis, describeAmbiguities, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
+import { type Analysis, describeAmbiguities, type ReportAnomaly, writerOf } from '../analysis.ts';
 import { edgeKinds, type GraphBuilder, type Subgraph } from '../cycles/graph.ts';
 import type { UnreadOrder, UnreadWriters } from '../cycles/unread-order.ts';
 import { readTransactions, type Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
+import { explainListEdge } from './edge-reasons.ts';
 import { reportListAnomalies } from './list-anomalies.ts';
 import {
   formatRead,
-  hasUnknownPosition,
   inferListOrder,
   isAmbiguous,
   isCompatible,
@@ -67,10 +74,11 @@ class ListAnalysis implements Analysis {
     reportSessionAnomalies(this.#order, report);
   }
 
-  toOperationGraph(subgraph: Subgraph, order: UnreadOrder | null): Subgraph {
-    return buildOperationGraph(this.#order, subgraph, order);
+  toOperationGraph(subgraph: Subgraph, unreadOrder: UnreadOrder | null): Subgraph {
+    return buildOperationGraph(this.#order, subgraph, unreadOrder);
   }
 
+  /** Finds the keys to which several of a subgraph's transactions made unread appends. */
   unreadWriters({ nodes, transactions: count }: Subgraph): UnreadWriters[] {
     const { unread } = this.#order;
     if (unread.size === 0) {
@@ -111,13 +119,14 @@ class ListAnalysis implements Analysis {
       if (writes[mop] === 1) {
         return isLatest;
       }
-      const read = operands[mop]!;
-      isLatest = isCompatible(this.#order, read) && nextWriter(this.#order, key, read) === none;
+      const list = operands[mop]!;
+      isLatest = isCompatible(this.#order, list) && nextWriter(this.#order, key, list) === none;
     }
     return false;
   }
 
-  survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
+  /** Returns a test of whether any final read contains a version, or null for an ambiguous key. */
+  survivalPredicate(key: number, finalReadMops: readonly number[]): ((version: number) => boolean) | null {
     const { lists } = this.#order;
     const { versions, operands } = this.transactions;
     if (isAmbiguous(versions, key)) {
@@ -126,22 +135,22 @@ class ListAnalysis implements Analysis {
 
     const survivors = new Set<number>();
     // How much of each chain has been added. Reads share chains, so this avoids quadratic time.
-    const lengths = new Map<number, number>();
-    for (const mop of reads) {
-      const read = operands[mop]!;
-      const chain = lists.chain(read);
-      const length = lists.length(read);
-      const known = lengths.get(chain) ?? 0;
-      for (let i = known; i < length; i++) {
+    const addedLengths = new Map<number, number>();
+    for (const mop of finalReadMops) {
+      const list = operands[mop]!;
+      const chain = lists.chain(list);
+      const length = lists.length(list);
+      const addedLength = addedLengths.get(chain) ?? 0;
+      for (let i = addedLength; i < length; i++) {
         survivors.add(lists.versionsOf(chain)[i]!);
       }
-      lengths.set(chain, Math.max(known, length));
+      addedLengths.set(chain, Math.max(addedLength, length));
     }
     return (version) => survivors.has(version);
   }
 
-  describeRead(read: number): string {
-    return formatRead(this.#order, read);
+  describeRead(mop: number): string {
+    return formatRead(this.#order, mop);
   }
 
   addDependencies(graph: GraphBuilder): void {
@@ -150,25 +159,7 @@ class ListAnalysis implements Analysis {
   }
 
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
-    const { starts, keys, writes } = this.transactions;
-    for (let mop = starts[to]!; mop < starts[to + 1]!; mop++) {
-      if (this.transactions.versions.ambiguous.has(keys[mop]!)) {
-        continue;
-      }
-      const isWrite = writes[mop] === 1;
-      let reason: string | null = null;
-      if (kind === 'wr' && !isWrite) {
-        reason = this.#explainWr(from, to, mop);
-      } else if (kind === 'ww' && isWrite) {
-        reason = this.#explainWw(from, to, mop);
-      } else if (kind === 'rw' && isWrite) {
-        reason = this.#explainRw(from, to, mop);
-      }
-      if (reason !== null) {
-        return reason;
-      }
-    }
-    return null;
+    return explainListEdge(this.#order, { from, to, kind });
   }
 
   uncheckedReasons(): string[] {
@@ -181,88 +172,6 @@ class ListAnalysis implements Analysis {
       unread += writers.size;
     }
     return { transactionsWithUnreadAppends: unread };
-  }
-
-  /** Explains that the read `mop` of `to` ends with an append of `from`. Null if it does not. */
-  #explainWr(from: number, to: number, mop: number): string | null {
-    const read = this.transactions.operands[mop]!;
-    const version = lastExternalVersion(this.#order, read, to);
-    if (version === none || writerOf(this.transactions, version) !== from) {
-      return null;
-    }
-    const reader = txnName(this.transactions, to);
-    const writer = txnName(this.transactions, from);
-    const element = this.transactions.versions.format(version);
-    return `${reader} read ${formatRead(this.#order, mop)}, with ${writer}'s append of ${element}`;
-  }
-
-  /** Explains that the append `mop` of `to` directly follows one of `from`. Null if it does not. */
-  #explainWw(from: number, to: number, mop: number): string | null {
-    const { longestChains, lists, positions } = this.#order;
-    const { keys, operands } = this.transactions;
-    const version = operands[mop]!;
-    const longest = longestChains[keys[mop]!]!;
-    if (longest === none || hasUnknownPosition(this.#order, version)) {
-      return null;
-    }
-
-    // Walk back to the nearest element that another transaction appended.
-    const position = positions[version]!;
-    const order = lists.versionsOf(longest);
-    const isUnread = position === none;
-    const end = isUnread ? order.length : position;
-    for (let i = end - 1; i >= 0; i--) {
-      const before = order[i]!;
-      const writer = writerAt(this.#order, order, i);
-      if (writer === none || writer === to) {
-        continue;
-      }
-      if (writer !== from) {
-        return null;
-      }
-
-      const second = txnName(this.transactions, to);
-      const first = txnName(this.transactions, from);
-      const { key, value: element } = this.transactions.versions.labels(version);
-      const earlierElement = this.transactions.versions.format(before);
-      const after = `${second} appended ${element} to ${key} after ${first} appended ${earlierElement}`;
-      return isUnread ? `${after}, the last element observed in any read of ${key}` : after;
-    }
-    return null;
-  }
-
-  /**
-   * Explains that `to` is the first writer that a read of `from` missed, by its append `mop`. Null
-   * if it is not.
-   */
-  #explainRw(from: number, to: number, mop: number): string | null {
-    const { lists, positions } = this.#order;
-    const { starts, keys, operands, writes } = this.transactions;
-    const version = operands[mop]!;
-    const key = keys[mop]!;
-    const position = positions[version]!;
-    if (hasUnknownPosition(this.#order, version)) {
-      return null;
-    }
-
-    for (let i = starts[from]!; i < starts[from + 1]!; i++) {
-      const read = operands[i]!;
-      if (keys[i] !== key || writes[i] === 1 || !isCompatible(this.#order, read)) {
-        continue;
-      }
-      const next = nextWriter(this.#order, key, read);
-      const isNext = next === to && position >= lists.length(read);
-      const missesUnreadAppend = next === none && position === none;
-      if (!isNext && !missesUnreadAppend) {
-        continue;
-      }
-
-      const reader = txnName(this.transactions, from);
-      const writer = txnName(this.transactions, to);
-      const element = this.transactions.versions.format(version);
-      return `${reader} read ${formatRead(this.#order, i)} and so did not see ${writer}'s append of ${element}`;
-    }
-    return null;
   }
 }
 
@@ -277,21 +186,21 @@ function addWwEdges(order: ListOrder, graph: GraphBuilder): void {
       return;
     }
     const elements = lists.versionsOf(longest);
-    let last = none;
+    let previousWriter = none;
     for (let i = 0; i < elements.length; i++) {
       const writer = writerAt(order, elements, i);
       if (writer === none) {
         continue;
       }
-      if (last !== none && last !== writer) {
-        graph.add(last, writer, edgeKinds.ww);
+      if (previousWriter !== none && previousWriter !== writer) {
+        graph.add(previousWriter, writer, edgeKinds.ww);
       }
-      last = writer;
+      previousWriter = writer;
     }
 
     for (const writer of unread.get(key) ?? []) {
-      if (last !== none && last !== writer) {
-        graph.add(last, writer, edgeKinds.ww);
+      if (previousWriter !== none && previousWriter !== writer) {
+        graph.add(previousWriter, writer, edgeKinds.ww);
       }
     }
   });
@@ -314,18 +223,18 @@ function addReadEdges(order: ListOrder, graph: GraphBuilder): void {
     }
 
     const reader = owners[mop]!;
-    const read = operands[mop]!;
+    const list = operands[mop]!;
     // The read depends on the last element that another transaction appended. Any elements at the
     // end that the reader appended itself are skipped.
-    const version = lastExternalVersion(order, read, reader);
+    const version = lastExternalVersion(order, list, reader);
     if (version !== none) {
       graph.add(writerOf(transactions, version), reader, edgeKinds.wr);
     }
 
-    if (!isCompatible(order, read)) {
+    if (!isCompatible(order, list)) {
       continue;
     }
-    const next = nextWriter(order, key, read);
+    const next = nextWriter(order, key, list);
     if (next !== none) {
       if (next !== reader) {
         graph.add(reader, next, edgeKinds.rw);

@@ -8,6 +8,11 @@
 //   (`read-axioms.ts`, `causal-orders.ts`), and the level holds if these orders close no cycle.
 // - Search, for the strong levels: guess orders, and backtrack (`order-search.ts`, `#checkPsi`). A
 //   search can run out of budget, which leaves the level undecided.
+//
+// A *version* is a written value, and a *state* is what a read can see: a version, or a key's
+// initial value. `Accesses` lists the states that each transaction read and the versions it wrote.
+// A level's *scope* says which order in time it also respects: none (`data`), that within each
+// process (also called a session), or real time. Budgets count work in *steps*.
 
 import { findComponents } from '../cycles/components.ts';
 import { type Scope, scopes } from '../cycles/cycle-classes.ts';
@@ -48,6 +53,8 @@ export interface IsolationLevel {
   readonly rule: 'committed' | 'cursor' | DirectAxiom | 'causal' | 'parallel' | OrderRule;
   readonly scope: Scope;
 }
+
+type WriterPair = Pick<Edge, 'from' | 'to'>;
 
 type SearchLevel = { readonly rule: OrderRule; readonly scope: Scope };
 
@@ -174,62 +181,54 @@ export class IsolationChecker {
       return { kind: 'holds' };
     }
 
-    let steps = budget.steps;
+    const remaining = { ...budget };
     // The first contradiction found, which is reported if every branch fails.
-    let refuted: OrderDecision | null = null;
+    let firstViolation: OrderDecision | null = null;
     // Each entry is a branch of the search: the write orders that it assumes.
-    const pending: (readonly Edge[])[] = [[]];
-    while (pending.length > 0) {
-      const chosen = pending.pop()!;
-      const graph = withEdges(this.#graphOf(scope), chosen);
-      steps -= graph.edges.length;
-      if (steps < 0 || budget.deadlineReached()) {
-        return { kind: 'undecided', reason: steps < 0 ? 'steps' : 'time' };
+    const branches: (readonly Edge[])[] = [[]];
+    while (branches.length > 0) {
+      const assumedEdges = branches.pop()!;
+      const graph = withEdges(this.#graphOf(scope), assumedEdges);
+      remaining.steps -= graph.edges.length;
+      if (remaining.steps < 0 || budget.deadlineReached()) {
+        return { kind: 'undecided', reason: remaining.steps < 0 ? 'steps' : 'time' };
       }
 
       // Step 1: add the forced orders.
-      const saturation = this.#saturate(graph, scope, { ...budget, steps });
+      const saturation = this.#saturate(graph, scope, { ...remaining });
       if (saturation.kind === 'undecided') {
         return saturation;
       }
       if (saturation.kind === 'violated') {
-        refuted ??= saturation;
+        firstViolation ??= saturation;
         continue;
       }
       const forced = saturation.graph;
 
       // Step 2: guess the rest.
       const sorted = topologicalSort(forced)!;
-      const inOrder = this.#writesInOrder(sorted);
-      const decision = this.#checkCausal(withEdges(forced, inOrder), scope, { ...budget, steps });
+      const guessedEdges = this.#writesInOrder(sorted);
+      const decision = this.#checkCausal(withEdges(forced, guessedEdges), scope, { ...remaining });
       if (decision.kind !== 'violated') {
         return decision;
       }
 
-      // Step 3: branch on two unordered writes, preferably on the cycle. Once the budget is
-      // exhausted any pair will do, because the next iteration stops the search.
-      const isUnordered = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
-        steps -= forced.edges.length;
-        if (steps < 0 || budget.deadlineReached()) {
-          return true;
-        }
-        return shortestPath(forced, from, to) === null && shortestPath(forced, to, from) === null;
-      };
+      // Step 3: branch on two unordered writes, preferably on the cycle.
       const inCycle = (decision.cycle ?? []).filter(({ kind }) => kind === 'ww');
-      const unordered = inCycle.find(isUnordered) ?? inOrder.find(isUnordered);
+      const unordered = pickUnordered(forced, [...inCycle, ...guessedEdges], remaining);
       // If all writes are already ordered, no other order can avoid this contradiction.
       if (unordered === undefined) {
-        refuted ??= decision;
+        firstViolation ??= decision;
         continue;
       }
 
       const { from, to } = unordered;
-      pending.push(
-        [...chosen, { from: to, to: from, kind: edgeKinds.ww }],
-        [...chosen, { from, to, kind: edgeKinds.ww }],
+      branches.push(
+        [...assumedEdges, { from: to, to: from, kind: edgeKinds.ww }],
+        [...assumedEdges, { from, to, kind: edgeKinds.ww }],
       );
     }
-    return refuted ?? { kind: 'violated', cycle: null };
+    return firstViolation ?? { kind: 'violated', cycle: null };
   }
 
   /**
@@ -297,19 +296,19 @@ export class IsolationChecker {
   #search(rule: OrderRule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
     // The cached searches cover all accesses, so a search over fewer cannot resume them.
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
-    const pending = new Set(this.#strictestFirst(rule, scope));
-    let last: OrderSearch | null = null;
+    const openLevels = new Set(this.#strictestFirst(rule, scope));
+    let previousSearch: OrderSearch | null = null;
     const initialSteps = stepsPerEdge * (1 + this.#graphOf(scope).edges.length);
     let steps = Math.min(budget.steps, initialSteps);
 
     while (true) {
-      for (const level of pending) {
+      for (const level of openLevels) {
         if (budget.deadlineReached()) {
           return { kind: 'undecided', reason: 'time' };
         }
 
         const name = `${level.rule} ${level.scope}`;
-        const search: OrderSearch = searches.get(name) ?? this.#startSearch(level, accesses, last);
+        const search: OrderSearch = searches.get(name) ?? this.#startSearch(level, accesses, previousSearch);
         searches.set(name, search);
         const decision = search.run({ ...budget, steps });
 
@@ -319,9 +318,9 @@ export class IsolationChecker {
         }
         if (decision.kind === 'violated') {
           // A stricter level is impossible, which says nothing about the requested one.
-          pending.delete(level);
+          openLevels.delete(level);
         }
-        last = search;
+        previousSearch = search;
       }
 
       if (steps === budget.steps) {
@@ -345,14 +344,14 @@ export class IsolationChecker {
   }
 
   /**
-   * Starts a search for an order that satisfies a level. `last` is the search that ran just before,
-   * for a stricter level. If the history's real-time order is complete, the new search starts from
-   * the order that `last` has reached. Otherwise it starts from the order in which the transactions
-   * completed.
+   * Starts a search for an order that satisfies a level. `previousSearch` is the search that ran
+   * just before, for a stricter level. If the history's real-time order is complete, the new search
+   * starts from the order that `previousSearch` has reached. Otherwise it starts from the order in
+   * which the transactions completed.
    */
-  #startSearch({ rule, scope }: SearchLevel, accesses: Accesses, last: OrderSearch | null): OrderSearch {
+  #startSearch({ rule, scope }: SearchLevel, accesses: Accesses, previousSearch: OrderSearch | null): OrderSearch {
     const events = buildEventGraph(rule, accesses, this.#transactions.count, this.#graphOf(scope));
-    const positions = this.#hasRealtimeOrder ? (last?.positionsFor(events) ?? null) : null;
+    const positions = this.#hasRealtimeOrder ? (previousSearch?.positionsFor(events) ?? null) : null;
     const order =
       positions === null ? initialOrder(events, this.#endPositions()) : closestOrder(events.graph, positions);
     return new OrderSearch(events, order);
@@ -419,12 +418,12 @@ export class IsolationChecker {
    */
   #sessionPredecessors(scope: Scope): Int32Array {
     const { count, txnAt, processes, processNames, invocations, outcomes: allOutcomes } = this.#transactions;
-    const sessions = new Int32Array(count).fill(none);
+    const predecessors = new Int32Array(count).fill(none);
     if (scope === 'data') {
-      return sessions;
+      return predecessors;
     }
 
-    const last = new Int32Array(processNames.length).fill(none);
+    const lastCommitted = new Int32Array(processNames.length).fill(none);
     for (const position of recordedOrder(this.#transactions) ?? this.#transactions.txnAt.keys()) {
       const transaction = txnAt[position]!;
       if (transaction === none || allOutcomes[transaction] === outcomes.fail) {
@@ -436,13 +435,13 @@ export class IsolationChecker {
       const beginsHere = invoked === position || invoked === none;
       const commitsHere = invoked !== position && allOutcomes[transaction] === outcomes.ok;
       if (beginsHere) {
-        sessions[transaction] = last[process]!;
+        predecessors[transaction] = lastCommitted[process]!;
       }
       if (commitsHere) {
-        last[process] = transaction;
+        lastCommitted[process] = transaction;
       }
     }
-    return sessions;
+    return predecessors;
   }
 
   /**
@@ -466,6 +465,7 @@ export class IsolationChecker {
     return { kind: 'violated', cycle: toCycleEdges(events, shortest, edges, () => known) };
   }
 
+  /** Turns orders between versions into edges between transactions. */
   #edgesOf({ before, after, readers }: WriteOrders): InferredEdge[] {
     const { writers } = this.#accesses;
     const edges: InferredEdge[] = [];
@@ -486,6 +486,27 @@ export class IsolationChecker {
     }
     return edges;
   }
+}
+
+/**
+ * Picks the first pair of writers that no path in `graph` connects, and deducts the work from
+ * `remaining`. Once that is exhausted any pair will do, because the search is about to stop.
+ */
+function pickUnordered(
+  graph: Graph,
+  pairs: readonly WriterPair[],
+  remaining: { steps: number; deadlineReached(): boolean },
+): WriterPair | undefined {
+  for (const pair of pairs) {
+    remaining.steps -= graph.edges.length;
+    if (remaining.steps < 0 || remaining.deadlineReached()) {
+      return pair;
+    }
+    if (shortestPath(graph, pair.from, pair.to) === null && shortestPath(graph, pair.to, pair.from) === null) {
+      return pair;
+    }
+  }
+  return undefined;
 }
 
 /**

@@ -2,6 +2,8 @@
 // are certain, so a cycle proves an anomaly, but having none proves little. The verdict `true`
 // comes from `searchOrder`.
 //
+// A *mop* (micro-operation) is the number of one read or write, and a *version* that of a written
+// value (`transactions.ts`). A *revision* is a version number that the database itself reported.
 // A transaction *installs* a version if that is its last write to the key; its earlier writes are
 // *intermediate*. The version `none` stands for a key's initial value.
 
@@ -108,7 +110,7 @@ class RegisterAnalysis implements Analysis {
   readonly transactions: Transactions;
   readonly toOperationGraph = null;
   /** The order that the database's revisions give. Empty if it reports none. */
-  readonly #order: VersionOrder;
+  readonly #revisionOrder: VersionOrder;
   readonly #mismatches: readonly Mismatch[];
   /** For each micro-operation, 1 if it is an intermediate write. */
   readonly #intermediate: Uint8Array;
@@ -116,25 +118,25 @@ class RegisterAnalysis implements Analysis {
    * For each key whose initial value was also written by a transaction, the version with that
    * value.
    */
-  readonly #rewritten = new Map<number, number>();
+  readonly #rewrittenInitials = new Map<number, number>();
   /**
    * For each key, 1 if several transactions may have written the same value to it, in which case
    * its reads prove nothing.
    */
   readonly #ambiguous: Uint8Array;
   /** Created by the first `searchOrder`, and kept so that the next one resumes its searches. */
-  #levels: IsolationChecker | null = null;
+  #isolationChecker: IsolationChecker | null = null;
   /**
    * Each key's version order, assuming that a write replaces the version that its transaction read.
    */
   #replacements: VersionOrder | null = null;
   /** The cycle whose edges `explainEdge` is currently explaining. */
-  #cycle: readonly CycleEdge[] = [];
+  #reportedCycle: readonly CycleEdge[] = [];
 
   constructor(transactions: Transactions, initial: readonly (Value | undefined)[]) {
     this.transactions = transactions;
     const { edges, mismatches } = revisionOrder(transactions);
-    this.#order = edges;
+    this.#revisionOrder = edges;
     this.#mismatches = mismatches;
     this.#intermediate = intermediateWrites(transactions);
 
@@ -143,13 +145,13 @@ class RegisterAnalysis implements Analysis {
       for (const [version, value] of versions.values.entries()) {
         const key = versions.keys.at(version);
         if (value === initial[key] && versions.writers.at(version) !== none) {
-          this.#rewritten.set(key, version);
+          this.#rewrittenInitials.set(key, version);
         }
       }
     }
 
     this.#ambiguous = new Uint8Array(versions.keyCount);
-    for (const key of [...versions.ambiguous.keys(), ...this.#rewritten.keys()]) {
+    for (const key of [...versions.ambiguous.keys(), ...this.#rewrittenInitials.keys()]) {
       this.#ambiguous[key] = 1;
     }
   }
@@ -182,17 +184,17 @@ class RegisterAnalysis implements Analysis {
       return null;
     }
     const { operands, versions } = this.transactions;
-    this.#replacements ??= knownVersionOrder(this.transactions, this.#order);
-    const finalVersions = new Set(reads.map((read) => operands[read]!));
+    this.#replacements ??= knownVersionOrder(this.transactions, this.#revisionOrder);
+    const finalVersions = new Set(reads.map((mop) => operands[mop]!));
     const isReplaced = followsAll(finalVersions, none, this.#replacements.get(key) ?? []);
     // An intermediate write was replaced by its own transaction, so it cannot be lost.
     return (version) => this.#intermediate[versions.writers.at(version)] === 1 || !isReplaced(version);
   }
 
-  describeRead(read: number): string {
+  describeRead(mop: number): string {
     const { keys, operands, versions } = this.transactions;
-    const version = operands[read]!;
-    const key = versions.formatKey(keys[read]!);
+    const version = operands[mop]!;
+    const key = versions.formatKey(keys[mop]!);
     return version === none ? `${key} with its initial value` : `${key} = ${versions.format(version)}`;
   }
 
@@ -227,7 +229,7 @@ class RegisterAnalysis implements Analysis {
 
       // Collect only reads that can be the source of an rw edge: reads of the initial state, and
       // reads of keys with a known version order.
-      if (version === none || this.#order.has(key)) {
+      if (version === none || this.#revisionOrder.has(key)) {
         addToSet(readers, stateOf(this.transactions, key, version), reader);
       }
     }
@@ -260,22 +262,23 @@ class RegisterAnalysis implements Analysis {
    * transactions may have written the same value to it.
    */
   searchOrder({ names, budget }: ResolvedOptions, effort: SearchEffort): OrderVerdict {
-    this.#levels ??= new IsolationChecker(
+    this.#isolationChecker ??= new IsolationChecker(
       this.transactions,
       extractAccesses(this.transactions, this.#intermediate, this.#isAmbiguous),
-      [...this.#order.values()].flat(),
+      [...this.#revisionOrder.values()].flat(),
     );
     const steps = effort === 'quick' ? quickStepsPerOp * this.transactions.owners.length : maxSteps;
     const limits = { steps, deadlineReached: () => budget.deadlineReached() };
-    return decideLevels(names, this.#levels, limits, ({ kind, cycle }) => {
-      this.#cycle = cycle;
+    return decideLevels(names, this.#isolationChecker, limits, ({ kind, cycle }) => {
+      // `describeCycle` calls `explainEdge`, which needs to know how each edge was inferred.
+      this.#reportedCycle = cycle;
       const anomaly = { kind, ...describeCycle(this, { kind, steps: cycle, component: cycle.length }) };
       return { kind: 'violated', anomaly };
     });
   }
 
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
-    const link = this.#cycle.find((edge) => edge.from === from && edge.to === to && edge.kind === kind);
+    const link = this.#reportedCycle.find((edge) => edge.from === from && edge.to === to && edge.kind === kind);
     if (link?.inferred) {
       const explainWr = (writer: number, reader: number): string | null => this.#explainDataEdge(writer, reader, 'wr');
       return explainInference(this.transactions, link, link.inferred, explainWr);
@@ -290,17 +293,17 @@ class RegisterAnalysis implements Analysis {
     const firstIsWrite = kind === 'rw' ? 0 : 1;
     const secondIsWrite = kind === 'wr' ? 0 : 1;
 
-    for (let first = starts[from]!; first < starts[from + 1]!; first++) {
-      if (writes[first] !== firstIsWrite || this.#isAmbiguous(keys[first]!)) {
+    for (let firstMop = starts[from]!; firstMop < starts[from + 1]!; firstMop++) {
+      if (writes[firstMop] !== firstIsWrite || this.#isAmbiguous(keys[firstMop]!)) {
         continue;
       }
-      for (let second = starts[to]!; second < starts[to + 1]!; second++) {
-        if (keys[second] !== keys[first] || writes[second] !== secondIsWrite) {
+      for (let secondMop = starts[to]!; secondMop < starts[to + 1]!; secondMop++) {
+        if (keys[secondMop] !== keys[firstMop] || writes[secondMop] !== secondIsWrite) {
           continue;
         }
 
-        const version = operands[first]!;
-        const other = operands[second]!;
+        const version = operands[firstMop]!;
+        const other = operands[secondMop]!;
         const reason =
           kind === 'wr'
             ? this.#explainWr(from, to, version, other)
@@ -314,7 +317,7 @@ class RegisterAnalysis implements Analysis {
   }
 
   uncheckedReasons(): string[] {
-    const rewritten = [...this.#rewritten.values()].map((version) => {
+    const rewritten = [...this.#rewrittenInitials.values()].map((version) => {
       const { key, value } = this.transactions.versions.labels(version);
       return `${value} was written to ${key}, but is also its initial value, so reads of it are ambiguous`;
     });
@@ -323,7 +326,7 @@ class RegisterAnalysis implements Analysis {
 
   get stats(): Readonly<Record<string, unknown>> {
     let edges = 0;
-    for (const keyEdges of this.#order.values()) {
+    for (const keyEdges of this.#revisionOrder.values()) {
       edges += keyEdges.length;
     }
     return { versionOrderEdges: edges };
@@ -334,16 +337,16 @@ class RegisterAnalysis implements Analysis {
    * initial state.
    */
   #successorsOf(key: number): Map<number, number[]> {
-    const edges = this.#order.get(key) ?? [];
+    const edges = this.#revisionOrder.get(key) ?? [];
     const successors = new Map<number, number[]>();
-    const later = new Set<number>();
+    const withPredecessor = new Set<number>();
     for (const { from, to } of edges) {
       addToList(successors, from, to);
       if (this.#installerOf(from) !== none) {
-        later.add(to);
+        withPredecessor.add(to);
       }
     }
-    const first = this.transactions.versions.versionsOf(key).filter((version) => !later.has(version));
+    const first = this.transactions.versions.versionsOf(key).filter((version) => !withPredecessor.has(version));
     return successors.set(none, first);
   }
 
@@ -390,7 +393,7 @@ class RegisterAnalysis implements Analysis {
     }
 
     const key = this.transactions.versions.keys.at(next);
-    const edge = this.#order.get(key)?.find((known) => known.from === version && known.to === next);
+    const edge = this.#revisionOrder.get(key)?.find((known) => known.from === version && known.to === next);
     if (edge === undefined) {
       return null;
     }
