@@ -4,6 +4,9 @@
 //
 // An `eventually` property is *pending* on a path until it holds in one of the path's states. A
 // path that ends with a pending property is a counterexample to it.
+//
+// A state's *key* is a 64-bit hash, which is passed around as two 32-bit halves, `high` and `low`.
+// States outside the model's *boundary* are counted, but neither checked nor expanded.
 
 import { assert } from '../base/assert.ts';
 import { addSalt, type Fingerprint, newFingerprint } from './fingerprint.ts';
@@ -112,7 +115,7 @@ export class Expander<State, Action> {
         continue;
       }
       this.#visit(state, parent);
-      if (this.#isVisitedFull()) {
+      if (this.#pollVisitedFull()) {
         this.#visited.grow();
       }
     }
@@ -139,7 +142,7 @@ export class Expander<State, Action> {
         this.counts.outOfBounds++;
       }
 
-      if (this.#isVisitedFull()) {
+      if (this.#pollVisitedFull()) {
         // The retry generates these states again. It finds them visited, so `unique` stays right.
         this.counts.states = states;
         this.counts.outOfBounds = outOfBounds;
@@ -157,7 +160,7 @@ export class Expander<State, Action> {
    * Whether the visited set is full. The check reads every segment of the set, so it runs only once
    * per `insertionsPerCheck` new states. Between checks, this returns false.
    */
-  #isVisitedFull(): boolean {
+  #pollVisitedFull(): boolean {
     if (this.#insertions < insertionsPerCheck) {
       return false;
     }

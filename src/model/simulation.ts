@@ -81,7 +81,7 @@ export class Walker<State, Action> {
   readonly #maxDepth: number;
   readonly #eventuallyBits: ReadonlyMap<number, number>;
   /** The walk in progress, or null between walks. */
-  #walk: Walk<State> | null = null;
+  #currentWalk: Walk<State> | null = null;
 
   constructor(model: Model<State, Action>, random: Random, maxDepth: number) {
     this.#model = model;
@@ -109,7 +109,7 @@ export class Walker<State, Action> {
    * walk has finished.
    */
   #advance(): boolean {
-    const walk = this.#walk ?? this.#startWalk();
+    const walk = this.#currentWalk ?? this.#startWalk();
     if (walk === null) {
       return true;
     }
@@ -132,11 +132,11 @@ export class Walker<State, Action> {
       this.#checkTerminalState(walk.pending, keys);
     }
     if (next === 'terminal' || next === 'cut-off') {
-      this.#walk = null;
+      this.#currentWalk = null;
       return true;
     }
     walk.state = next.state;
-    this.#walk = walk;
+    this.#currentWalk = walk;
     return false;
   }
 

@@ -108,12 +108,8 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
       const targets = new NodeTargets(options, name, context);
       const chosen = Object.entries(userOptions).map(([option, declared]) => {
         const value = options.get(option) ?? declared.default;
-        if (declared.values === undefined || declared.values.includes(value)) {
-          return [option, value];
-        }
-        throw new UsageError('bad-nemesis', `nemesis ${name}: invalid ${option}=${value}`, {
-          remedy: `Valid values: ${declared.values.join(', ')}.`,
-        });
+        assertAllowedValue(declared, { nemesis: name, option, value });
+        return [option, value];
       });
       return async (cluster, first) => ({
         ...(await targets.choose(cluster, first)),
@@ -127,9 +123,21 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
   };
 }
 
+function assertAllowedValue(
+  { values }: SystemOption,
+  { nemesis, option, value }: { nemesis: string; option: string; value: string },
+): void {
+  if (values !== undefined && !values.includes(value)) {
+    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: invalid ${option}=${value}`, {
+      remedy: `Valid values: ${values.join(', ')}.`,
+    });
+  }
+}
+
+/** Creates a fault that calls the user's `inject` and `heal`, and observes its nodes in between. */
 function createFault<Observation>(
   definition: NemesisDefinition<Observation>,
-  names: readonly string[],
+  hitNodes: readonly string[],
   options: InjectionContext['options'],
   cluster: Cluster,
 ): Fault {
@@ -138,40 +146,40 @@ function createFault<Observation>(
    * heals.
    */
   const stopped = new Set<string>();
-  const createContext = (fault: string): InjectionContext => ({
-    nodes: names.map((node) => new TestedNode(node, cluster, actionTimeoutMs)),
+  const createContext = (faultName: string): InjectionContext => ({
+    nodes: hitNodes.map((node) => new TestedNode(node, cluster, actionTimeoutMs)),
     options,
     plan: cluster.plan,
-    cluster: clusterControls(cluster, fault, stopped),
+    cluster: clusterControls(cluster, faultName, stopped),
   });
 
   // A node that did not respond before the fault has no baseline, and so cannot show an effect.
   const before = new Map<string, Observation>();
   const collectEvidence = async (phase: string): Promise<Evidence> => {
-    const observations = await Promise.all(names.map((node) => observeNode(definition, cluster, node)));
-    const effective = names.some((node, index) => {
+    const observations = await Promise.all(hitNodes.map((node) => observeNode(definition, cluster, node)));
+    const effective = hitNodes.some((node, index) => {
       const baseline = before.get(node);
       return baseline !== undefined && definition.hasEffect(baseline, observations[index] ?? null);
     });
-    const evidence = names.map((node, index) => `${node}: ${phase}, ${formatObservation(observations[index])}`);
+    const evidence = hitNodes.map((node, index) => `${node}: ${phase}, ${formatObservation(observations[index])}`);
     return { evidence, effective, observed: { [phase]: observations } };
   };
 
   return {
-    description: names.join(' '),
-    leavesQuorum: leavesQuorum(cluster, names),
-    hit: names,
-    inject: async (fault) => {
-      for (const node of names) {
+    description: hitNodes.join(' '),
+    leavesQuorum: leavesQuorum(cluster, hitNodes),
+    hit: hitNodes,
+    inject: async (faultName) => {
+      for (const node of hitNodes) {
         const observation = await observeNode(definition, cluster, node);
         if (observation !== null) {
           before.set(node, observation);
         }
       }
 
-      const error = await captureError(cluster, () => definition.inject(createContext(fault)));
+      const error = await captureError(cluster, () => definition.inject(createContext(faultName)));
       const during = await collectEvidence('during the fault');
-      const baselines = names.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
+      const baselines = hitNodes.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
       const failed = error === null ? [] : [`inject failed: ${error}`];
       return {
         evidence: [...baselines, ...failed, ...during.evidence],
@@ -180,10 +188,10 @@ function createFault<Observation>(
       };
     },
 
-    heal: async (fault) => {
+    heal: async (faultName) => {
       const during = await collectEvidence('before healing');
-      const error = await captureError(cluster, async () => definition.heal?.(createContext(fault)));
-      await cluster.partitions.heal(fault);
+      const error = await captureError(cluster, async () => definition.heal?.(createContext(faultName)));
+      await cluster.partitions.heal(faultName);
       for (const node of stopped) {
         await cluster.resume(node);
         await cluster.restart(node);

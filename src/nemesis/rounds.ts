@@ -2,6 +2,11 @@
 // and its healing. Rounds of one nemesis never overlap, but those of different nemeses may.
 //
 // Stopping a nemesis only cuts its waits short, so the current fault is still healed.
+//
+// The *window* is the part of the run in which this nemesis may act. A *trigger* is an event that
+// times a fault: an election, a write, or a step that a node reports, such as a catch-up. The run's
+// first fault may serve as the *failover test*, which waits for the unaffected nodes to serve
+// clients while the other nemeses hold back.
 
 import { present } from '../base/assert.ts';
 import type { Clock } from '../base/ports/clock.ts';
@@ -117,7 +122,7 @@ class Rounds implements RunningNemesis {
     return this.#wait.remainingMs() - this.#nemesis.schedule.forMs;
   }
 
-  #isFirstFault(round: number): boolean {
+  #isFirstFaultOfRun(round: number): boolean {
     return this.#window.injectsFirstFault && round === 1;
   }
 
@@ -144,7 +149,7 @@ class Rounds implements RunningNemesis {
 
       let steppingNode: string | undefined;
       if (trigger !== undefined && trigger !== 'election') {
-        steppingNode = await this.#awaitTrigger(trigger, round);
+        steppingNode = await this.#awaitStep(trigger, round);
         // Only the first fault goes ahead without its trigger.
         if (steppingNode === undefined && round > 1) {
           return;
@@ -168,14 +173,14 @@ class Rounds implements RunningNemesis {
       return 2 * schedule.forMs * this.#random.fraction();
     }
     // The run's first fault comes as early as possible. Others wait one to three times as long.
-    const factor = this.#isFirstFault(round) ? 1 : 1 + 2 * this.#random.fraction();
+    const factor = this.#isFirstFaultOfRun(round) ? 1 : 1 + 2 * this.#random.fraction();
     return minGapMs(schedule) * factor;
   }
 
   /**
    * Resolves shortly after a node takes a step of this kind, to that node. Undefined on timeout.
    */
-  async #awaitTrigger(kind: StepKind, round: number): Promise<string | undefined> {
+  async #awaitStep(kind: StepKind, round: number): Promise<string | undefined> {
     if (this.#wait.isStopped) {
       return undefined;
     }
@@ -195,7 +200,7 @@ class Rounds implements RunningNemesis {
     await (sequence ? this.#runSequence(sequence, round) : this.#runFault(round, firstTarget));
 
     const { failoverTest } = this.#ports;
-    if (failoverTest !== undefined && this.#isFirstFault(round)) {
+    if (failoverTest !== undefined && this.#isFirstFaultOfRun(round)) {
       failoverTest.isDone = true;
     }
   }
@@ -203,7 +208,7 @@ class Rounds implements RunningNemesis {
   async #runFault(round: number, firstTarget: string | undefined): Promise<void> {
     const nemesis = this.#nemesis;
     const { cluster, failoverTest } = this.#ports;
-    const isFirstFault = this.#isFirstFault(round);
+    const isFirstFault = this.#isFirstFaultOfRun(round);
     const { target, fault } = isFirstFault
       ? await chooseQuorumPreserving(nemesis, cluster, firstTarget, round)
       : await nemesis.choose(cluster, firstTarget, round);

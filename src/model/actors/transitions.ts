@@ -2,6 +2,8 @@
 //
 // In `ActorTransitions`, `id` is the index of an actor. `stateId`, `envelope` and `history` are IDs
 // in the component store: of an actor's state (with its timers), of a message, and of a history.
+// The store gives equal values the same ID. A history holds the facts that actors have reported so
+// far, for the properties to check.
 
 import { assert, present } from '../../base/assert.ts';
 import { PairTable } from '../../base/pair-table.ts';
@@ -81,7 +83,7 @@ export class ActorTransitions<Local, Message, Input, History> {
    * Maps an actor's state and an event to an index into `#outcomes`. The table returns 0 for a
    * miss, so index 0 is unused.
    */
-  #cache = new PairTable();
+  #outcomeIndexes = new PairTable();
   #outcomes: (ActorOutcome | null)[] = [null];
   /** The cached results of `enabledEvents` and of `observe`. */
   #enabled: (EnabledEvents | undefined)[] = [];
@@ -93,12 +95,12 @@ export class ActorTransitions<Local, Message, Input, History> {
   }
 
   start(id: number): ActorOutcome {
-    return this.#outcome({ id, up: true, timers: [] }, this.#system.actor.start(id));
+    return this.#storeOutcome({ id, up: true, timers: [] }, this.#system.actor.start(id));
   }
 
   /** The effect of a message on its receiver. Null if the message changes nothing. */
   deliver(stateId: number, envelope: number): ActorOutcome | null {
-    const cached = this.#cache.get(stateId, envelope);
+    const cached = this.#outcomeIndexes.get(stateId, envelope);
     if (cached !== cacheMiss) {
       return this.#outcomes[cached] ?? null;
     }
@@ -112,7 +114,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     // Encode the event as a negative number. It shares a cache with message IDs, which are
     // positive.
     const event = -1 - (index * eventKinds.length + eventKinds.indexOf(kind));
-    const cached = this.#cache.get(stateId, event);
+    const cached = this.#outcomeIndexes.get(stateId, event);
     if (cached !== cacheMiss) {
       return this.#outcomes[cached] ?? null;
     }
@@ -201,7 +203,7 @@ export class ActorTransitions<Local, Message, Input, History> {
       case 'timeout': {
         const timer = present(timers[index], 'the timer index must be in range');
         const withoutTimer = { ...view, timers: view.timers.filter((name) => name !== timer) };
-        return this.#outcome(withoutTimer, actor.timeout(id, local, timer) ?? { local, commands: [] });
+        return this.#storeOutcome(withoutTimer, actor.timeout(id, local, timer) ?? { local, commands: [] });
       }
       case 'input': {
         const { input } = present(inputs[index], 'the input index must be in range');
@@ -209,13 +211,13 @@ export class ActorTransitions<Local, Message, Input, History> {
       }
       case 'choice':
         assert(actor.choose !== undefined, 'an actor with choices must implement `choose`');
-        return this.#outcome(view, actor.choose(id, local, index));
+        return this.#storeOutcome(view, actor.choose(id, local, index));
       case 'crash': {
         const crashed = actor.crash?.(id, local)[index]?.state ?? local;
-        return this.#outcome({ id, up: false, timers: [] }, { local: crashed, commands: [] });
+        return this.#storeOutcome({ id, up: false, timers: [] }, { local: crashed, commands: [] });
       }
       case 'recover':
-        return this.#outcome({ id, up: true, timers: [] }, actor.recover?.(id, local) ?? actor.start(id));
+        return this.#storeOutcome({ id, up: true, timers: [] }, actor.recover?.(id, local) ?? actor.start(id));
     }
   }
 
@@ -227,7 +229,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     if (reaction === null) {
       return null;
     }
-    const outcome = this.#outcome(view, reaction, stateId);
+    const outcome = this.#storeOutcome(view, reaction, stateId);
     const changes = outcome.stateId !== stateId || outcome.sent.length > 0 || outcome.observed !== noId;
     return changes ? outcome : null;
   }
@@ -237,7 +239,7 @@ export class ActorTransitions<Local, Message, Input, History> {
    * IDs. `stateId` is the ID of the actor's state before the event, and is reused if the state is
    * unchanged.
    */
-  #outcome(
+  #storeOutcome(
     before: Omit<ActorView<Local>, 'local'>,
     { local, commands }: Reaction<Local, Message>,
     stateId = noId,
@@ -282,16 +284,16 @@ export class ActorTransitions<Local, Message, Input, History> {
   }
 
   #cacheOutcome(stateId: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {
-    if (this.#cache.size > maxCachedOutcomes) {
+    if (this.#outcomeIndexes.size > maxCachedOutcomes) {
       this.#clearCache();
     }
-    this.#cache.add(stateId, event, this.#outcomes.length);
+    this.#outcomeIndexes.add(stateId, event, this.#outcomes.length);
     this.#outcomes.push(outcome);
     return outcome;
   }
 
   #clearCache(): void {
-    this.#cache = new PairTable();
+    this.#outcomeIndexes = new PairTable();
     this.#outcomes = [null];
     this.#enabled = [];
     this.#histories = new PairTable();

@@ -86,6 +86,7 @@ const maxFocusedOperations = 6;
  * Nothing moves in time, so the system's polling loops keep their phase.
  */
 export function focusedRuns(run: ScriptedRun, suspectTimesNs: readonly number[]): readonly ScriptedRun[] {
+  // Any operation that may write counts as a write here.
   const writes = run.script.operations.filter(({ isReadOnly }) => !isReadOnly);
   const suspects = writes.filter(({ atNs }) => suspectTimesNs.includes(atNs));
 

@@ -32,8 +32,8 @@ interface ProgramModule {
   require: ((id: string) => unknown) | null;
 }
 
-/** An ES module that is still loading, and the module it is waiting for. */
-interface PendingModule {
+/** The loading of an ES module. `waitsFor` is the file whose import currently holds it up. */
+interface AsyncLoad {
   done: Promise<unknown>;
   waitsFor: string | null;
 }
@@ -140,7 +140,7 @@ export class ModuleLoader {
   readonly #options: ModuleLoaderOptions;
   readonly #modules: Record<string, ProgramModule> = Object.create(null);
   /** The modules whose asynchronous loading has begun. They stay here after it has finished. */
-  readonly #loading = new Map<string, PendingModule>();
+  readonly #asyncLoads = new Map<string, AsyncLoad>();
   readonly #namespaces = new WeakMap<object, object>();
   /**
    * Hooks that a program adds here are not called, and must not reach the real `require`. They
@@ -225,7 +225,7 @@ export class ModuleLoader {
     }
     const file = this.#resolve(id, importer, 'import');
     const isAsync = !this.#options.providedModules?.has(file) && !isData(file) && getSource(file).isAsync;
-    const wasLoadedSync = file in this.#modules && !this.#loading.has(file);
+    const wasLoadedSync = file in this.#modules && !this.#asyncLoads.has(file);
     if (!isAsync || wasLoadedSync) {
       return this.#importSync(id, importer);
     }
@@ -233,13 +233,13 @@ export class ModuleLoader {
       return this.#modules[file]?.exports;
     }
 
-    const importerState = this.#loading.get(importer);
+    const importerState = this.#asyncLoads.get(importer);
     if (importerState !== undefined) {
       importerState.waitsFor = file;
     }
     // Loading starts only now, because the module's first import may already lead back to the
     // importer.
-    const pending = this.#loading.get(file) ?? this.#startLoading(file);
+    const pending = this.#asyncLoads.get(file) ?? this.#startLoading(file);
     await pending.done;
     if (importerState !== undefined) {
       importerState.waitsFor = null;
@@ -252,10 +252,10 @@ export class ModuleLoader {
     return this.#modules[file]?.exports;
   }
 
-  #startLoading(file: string): PendingModule {
+  #startLoading(file: string): AsyncLoad {
     // Register the module before loading it, because it may import itself indirectly.
     const loading = { done: Promise.resolve<unknown>(null), waitsFor: null };
-    this.#loading.set(file, loading);
+    this.#asyncLoads.set(file, loading);
     loading.done = Promise.resolve(this.#evaluate(file, { mustBeSync: false, parent: null }));
     return loading;
   }
@@ -268,7 +268,7 @@ export class ModuleLoader {
   #isCircular(file: string, importer: string): boolean {
     let waiting: string | null = file;
     while (waiting !== null && waiting !== importer) {
-      waiting = this.#loading.get(waiting)?.waitsFor ?? null;
+      waiting = this.#asyncLoads.get(waiting)?.waitsFor ?? null;
     }
     return waiting === importer;
   }

@@ -1,3 +1,8 @@
+// Starts a system's nodes, dependencies and clients on simulated machines. A node is either a
+// `program`, which is an ordinary Node.js entry file, or a `simulate` function in the definition.
+// Both run inside a simulated process, whose timers, sockets and files are virtual. The harness
+// runs outside, so its calls to the definition's functions go through `RunInProcess`.
+
 import { constants } from 'node:os';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { RequestClient } from '../../base/ports/network.ts';
@@ -39,23 +44,31 @@ export interface SystemModule {
  * `definition`.
  */
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
-  /** `node` names a dependency, or is null for the system's own nodes. */
-  const createSimulate = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
-    const system = node === null ? definition : programOf(definition, node);
-    if (node === null || dependenciesOf(definition).get(node)?.prepare === undefined) {
-      return (machine) => start(system, module, machine);
-    }
-    return async (machine) => {
-      const prepared = await runInRealTime(machine, () => prepareProgram(definition, node, machine.cluster));
-      return start(prepared, null, machine);
-    };
-  };
-
   return {
     ...definition,
-    simulate: createSimulate(null),
+    simulate: (machine) => start(definition, module, machine),
     simulateClients: (machine, clock) => startClients(definition, module, machine, clock),
-    ...mapDependencies(definition, (dependency, name) => ({ ...dependency, simulate: createSimulate(name) })),
+    ...mapDependencies(definition, (dependency, name) => ({
+      ...dependency,
+      simulate: dependencyStarter(definition, module, name),
+    })),
+  };
+}
+
+/** Returns the function that starts a dependency, after its `prepare` step if it has one. */
+function dependencyStarter(
+  definition: SystemDefinition,
+  module: SystemModule | null,
+  name: string,
+): (machine: SimulatedMachine) => Promise<void> {
+  const system = programOf(definition, name);
+  if (dependenciesOf(definition).get(name)?.prepare === undefined) {
+    return (machine) => start(system, module, machine);
+  }
+  return async (machine) => {
+    const prepared = await runInRealTime(machine, () => prepareProgram(definition, name, machine.cluster));
+    // No module is passed, because a fresh copy of it would lack what `prepare` has returned.
+    return start(prepared, null, machine);
   };
 }
 
@@ -91,6 +104,7 @@ async function startProgram(
   validateEnvironment(machine, environment);
   provideFiles(machine, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));
 
+  // A stub is a program that stands in for an outside host, such as a payment API.
   const stub = isOutsideHost(name) ? prepareStub(machine, system.port) : null;
   const program = new Program(stub?.machine ?? machine, {
     file,
@@ -101,16 +115,7 @@ async function startProgram(
     allowed: system,
   });
 
-  // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated
-  // immediately.
-  machine.onTerminate(() =>
-    machine.clock.promise((resolve) => {
-      const isHandled = program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM);
-      if (!isHandled) {
-        resolve(null);
-      }
-    }),
-  );
+  forwardSigterm(machine, program);
 
   const timeoutMs = system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
   // Only a dependency with a readiness check of its own may do without a port.
@@ -131,6 +136,18 @@ async function startProgram(
     const runInProcess = createProcessRunner(program.process, machine.clock);
     await runInProcess(() => stub.startProxy(program));
   }
+}
+
+/** A program that handles `SIGTERM` is responsible for exiting. Any other ends immediately. */
+function forwardSigterm(machine: SimulatedMachine, program: Program): void {
+  machine.onTerminate(() =>
+    machine.clock.promise((resolve) => {
+      const isHandled = program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM);
+      if (!isHandled) {
+        resolve(null);
+      }
+    }),
+  );
 }
 
 /**

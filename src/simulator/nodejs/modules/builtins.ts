@@ -14,7 +14,7 @@ import { createDnsModule, type Lookup } from './dns.ts';
 import { createFsModule, homeDirectory } from './files.ts';
 import { createHttpModule } from './http.ts';
 import { createHttp2Module } from './http2.ts';
-import { createNetModule } from './net.ts';
+import { createNetModule, type SimNet } from './net.ts';
 import type { SimTimers } from './timers.ts';
 import { createHttpsModule, createTlsModule, type SimTls } from './tls.ts';
 import { createVmModule } from './vm.ts';
@@ -54,59 +54,91 @@ interface BuiltinDeps {
  * without the `node:` prefix. Each module is created on first use.
  */
 export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name: string) => unknown {
-  const { process, timers, crypto, folder, requireFrom } = deps;
-  const cache = new Map<string, unknown>();
-
-  const factories: Readonly<Record<string, () => unknown>> = {
-    child_process: () => createChildProcessModule(simProcess, deps.optionalCommands),
-    cluster: createClusterModule,
-    console: () => simProcess.globals?.console,
-    crypto: () => crypto,
-    dns: () => createDnsModule(simProcess),
-    'dns/promises': () => (get('dns') as ModuleExports)['promises'],
-    fs: () => createFsModule(simProcess, folder, process),
-    'fs/promises': () => (get('fs') as ModuleExports)['promises'],
-    http: () => createHttpModule(simProcess, net(), timers),
-    http2: () => createHttp2Module(simProcess, { net: net(), tls: tls(), timers, ServerResponse: serverResponse() }),
-    https: () => createHttpsModule(simProcess, tls(), { timers, ServerResponse: serverResponse() }),
-    module: () => createModuleBuiltin(nodeRequire('node:module'), (from) => requireFrom(toPath(from))),
-    net: () => net().module,
-    os: () => createOsModule(simProcess, process),
-    perf_hooks: () => createPerfHooksModule(simProcess),
-    process: () => process,
-    sqlite: () => stubModule('sqlite', nodeRequire('node:sqlite')),
-    timers: () => timers,
-    'timers/promises': () => timers.promises,
-    tls: () => tls().module,
-    tty: () => stubModule('tty', nodeRequire('node:tty'), [], { isatty: () => false }),
-    v8: createV8Module,
-    vm: createVmModule,
-    zlib: () => createZlibModule(simProcess),
-  };
-
-  // Other modules build on more of `net` and `tls` than those export to the program.
-  let cachedNet: ReturnType<typeof createNetModule> | null = null;
-  const net = (): ReturnType<typeof createNetModule> => {
-    const { lookup } = get('dns') as { readonly lookup: Lookup };
-    cachedNet ??= createNetModule(simProcess, timers, lookup, () => get('fs') as unknown as typeof fs);
-    return cachedNet;
-  };
-  let cachedTls: SimTls | null = null;
-  const tls = (): SimTls => {
-    cachedTls ??= createTlsModule(simProcess, { net: net(), timers, environment: process.env });
-    return cachedTls;
-  };
-
-  const serverResponse = (): unknown => (get('http') as ModuleExports)['ServerResponse'];
-  const get = (name: string): unknown => {
-    if (!cache.has(name)) {
-      cache.set(name, factories[name]?.() ?? loadOtherBuiltin(name));
-    }
-    return cache.get(name);
-  };
-  return get;
+  const builtins = new Builtins(simProcess, deps);
+  return (name) => builtins.get(name);
 }
 
+/** The functions that create the simulated modules, by module name. */
+type Factories = Readonly<Record<string, () => unknown>>;
+
+class Builtins {
+  readonly #simProcess: SimProcess;
+  readonly #deps: BuiltinDeps;
+  readonly #factories: Factories;
+  readonly #modules = new Map<string, unknown>();
+  // Other modules build on more of `net` and `tls` than those export to the program.
+  #cachedNet: SimNet | null = null;
+  #cachedTls: SimTls | null = null;
+
+  constructor(simProcess: SimProcess, deps: BuiltinDeps) {
+    this.#simProcess = simProcess;
+    this.#deps = deps;
+    this.#factories = this.#createFactories();
+  }
+
+  get(name: string): unknown {
+    if (!this.#modules.has(name)) {
+      this.#modules.set(name, this.#factories[name]?.() ?? loadOtherBuiltin(name));
+    }
+    return this.#modules.get(name);
+  }
+
+  #createFactories(): Factories {
+    const simProcess = this.#simProcess;
+    const { process, timers, crypto, folder, requireFrom, optionalCommands } = this.#deps;
+    return {
+      child_process: () => createChildProcessModule(simProcess, optionalCommands),
+      cluster: createClusterModule,
+      console: () => simProcess.globals?.console,
+      crypto: () => crypto,
+      dns: () => createDnsModule(simProcess),
+      'dns/promises': () => (this.get('dns') as ModuleExports)['promises'],
+      fs: () => createFsModule(simProcess, folder, process),
+      'fs/promises': () => (this.get('fs') as ModuleExports)['promises'],
+      http: () => createHttpModule(simProcess, this.#net(), timers),
+      http2: () =>
+        createHttp2Module(simProcess, {
+          net: this.#net(),
+          tls: this.#tls(),
+          timers,
+          ServerResponse: this.#serverResponse(),
+        }),
+      https: () => createHttpsModule(simProcess, this.#tls(), { timers, ServerResponse: this.#serverResponse() }),
+      module: () => createModuleBuiltin(nodeRequire('node:module'), (from) => requireFrom(toPath(from))),
+      net: () => this.#net().module,
+      os: () => createOsModule(simProcess, process),
+      perf_hooks: () => createPerfHooksModule(simProcess),
+      process: () => process,
+      sqlite: () => stubModule('sqlite', nodeRequire('node:sqlite')),
+      timers: () => timers,
+      'timers/promises': () => timers.promises,
+      tls: () => this.#tls().module,
+      tty: () => stubModule('tty', nodeRequire('node:tty'), [], { isatty: () => false }),
+      v8: createV8Module,
+      vm: createVmModule,
+      zlib: () => createZlibModule(simProcess),
+    };
+  }
+
+  #net(): SimNet {
+    const { lookup } = this.get('dns') as { readonly lookup: Lookup };
+    const getFs = () => this.get('fs') as typeof fs;
+    this.#cachedNet ??= createNetModule(this.#simProcess, this.#deps.timers, lookup, getFs);
+    return this.#cachedNet;
+  }
+
+  #tls(): SimTls {
+    const { timers, process } = this.#deps;
+    this.#cachedTls ??= createTlsModule(this.#simProcess, { net: this.#net(), timers, environment: process.env });
+    return this.#cachedTls;
+  }
+
+  #serverResponse(): unknown {
+    return (this.get('http') as ModuleExports)['ServerResponse'];
+  }
+}
+
+/** Loads a module that has no simulated version. Unless it is pure, its functions throw. */
 function loadOtherBuiltin(name: string): unknown {
   if (!isBuiltin(name)) {
     throw new NotSimulatedError(`node:${name}`);

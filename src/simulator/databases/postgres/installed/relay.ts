@@ -30,6 +30,12 @@ const lockWaitErrors = {
   user: encodeError('ERROR', '57014', 'canceling statement due to user request'),
 };
 
+/** The transaction states that a backend reports in `ReadyForQuery`. */
+const transactionStatus = { idle: 'I', open: 'T', failed: 'E' } as const;
+
+/** A disconnect is queued behind the client's requests, as a request without messages. */
+const disconnectRequest: readonly PostgresMessage[] = [];
+
 /** The intervals of real time at which a silent backend is checked for a wait. */
 const firstPollMs = 2;
 const maxPollMs = 100;
@@ -73,7 +79,7 @@ export class PostgresRelay {
         onStartup: (parameters) => this.#enqueue(() => this.#open(connection, parameters)),
         onRequest: (request) => this.#enqueue(() => this.#onRequest(connection, request)),
         onCancel: (pid) => this.#enqueue(() => this.#interrupt(this.#findWaiter(pid), lockWaitErrors.user)),
-        onClose: () => this.#enqueue(() => this.#onRequest(connection, [])),
+        onClose: () => this.#enqueue(() => this.#onRequest(connection, disconnectRequest)),
       });
     });
     if (!listening.ok) {
@@ -147,7 +153,8 @@ export class PostgresRelay {
       if (request === null) {
         return;
       }
-      if (request.length === 0) {
+      const isDisconnect = request.length === 0;
+      if (isDisconnect) {
         this.#sessions.delete(connection);
         await backend.close();
         return;
@@ -309,7 +316,7 @@ export class PostgresRelay {
   async #deliverNotifications(sender: RelayedSession): Promise<void> {
     for (const session of this.#sessions.values()) {
       const { backend, connection, mayListen } = session;
-      const isIdle = backend.status === 'I' && !this.#waiting.has(session);
+      const isIdle = backend.status === transactionStatus.idle && !this.#waiting.has(session);
       if (!mayListen || session === sender || !isIdle) {
         continue;
       }
@@ -323,7 +330,7 @@ export class PostgresRelay {
   }
 
   async #reply(session: RelayedSession, received: readonly PostgresMessage[]): Promise<void> {
-    const { instance, machine } = this.#deps;
+    const { instance } = this.#deps;
     const { backend, connection, requests } = session;
     const replies = requests.release(received, backend.isClosed);
 
@@ -332,12 +339,7 @@ export class PostgresRelay {
     if (backend.isClosed) {
       await instance.query('select');
     }
-    for (const fields of replies.filter((item) => messageType(item) === replyType.error).map(readFields)) {
-      const severity = fields.get('V');
-      const message = fields.get('M');
-      rejectConfinedError(message ?? '');
-      machine.log(`${severity}:  ${message}`);
-    }
+    this.#logErrors(replies);
 
     // Drop the server's `CopyInResponse`, because the simulated connection has already sent one to
     // the client. If it comes last, the server is waiting for data that it will never get.
@@ -349,15 +351,32 @@ export class PostgresRelay {
       connection.send(Buffer.concat(forwarded));
     }
 
-    const isInTransaction = backend.status === 'T' || backend.status === 'E';
+    const isInTransaction = backend.status === transactionStatus.open || backend.status === transactionStatus.failed;
     if (backend.isClosed) {
       connection.end();
     } else if (isInTransaction) {
-      this.#setTimeout(session, session.timeoutMs('idle_in_transaction_session_timeout'), async () => {
-        const text = 'terminating connection due to idle-in-transaction timeout';
-        machine.log(`FATAL:  ${text}`);
-        connection.endWithError('25P03', text);
-      });
+      this.#startIdleTimeout(session);
     }
+  }
+
+  /**
+   * Logs errors as the server would. Throws for one that only the simulator's restrictions cause.
+   */
+  #logErrors(replies: readonly PostgresMessage[]): void {
+    const errors = replies.filter((item) => messageType(item) === replyType.error);
+    for (const fields of errors.map(readFields)) {
+      const severity = fields.get('V');
+      const message = fields.get('M');
+      rejectConfinedError(message ?? '');
+      this.#deps.machine.log(`${severity}:  ${message}`);
+    }
+  }
+
+  #startIdleTimeout(session: RelayedSession): void {
+    this.#setTimeout(session, session.timeoutMs('idle_in_transaction_session_timeout'), async () => {
+      const text = 'terminating connection due to idle-in-transaction timeout';
+      this.#deps.machine.log(`FATAL:  ${text}`);
+      session.connection.endWithError('25P03', text);
+    });
   }
 }
