@@ -33,9 +33,12 @@ it('a word in an import path is not an export', () => {
   expect(['workload', 'config', 'from'].filter((name) => isExported(name, 'raft-chaos'))).toEqual([]);
 });
 
-/** Files are named by their paths from the root, from `src`, or from the page. */
+/**
+ * Files are named by their paths from the root, from `src`, or from the page. The Raft tutorial has
+ * its reader write the files of `examples/rafts`.
+ */
 function fileExists(file: string, page: string): boolean {
-  return ['', 'src', dirname(page)].some((folder) => existsSync(join(root, folder, file)));
+  return ['', 'src', 'examples/rafts', dirname(page)].some((folder) => existsSync(join(root, folder, file)));
 }
 
 describe.each(pagePaths)('%s', (page) => {
