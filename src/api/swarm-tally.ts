@@ -54,7 +54,7 @@ export class SwarmTally {
   #endMs = this.#startMs;
   readonly #statuses: number[] = [];
   readonly #warnings = new Map<string, SwarmWarning>();
-  /** The kinds of faults that took effect in some run. */
+  /** The kinds of faults that took effect in some run, with and without their targets. */
   readonly #effectiveFaults = new Set<string>();
   /** The kinds of faults that the user asked for. */
   readonly #namedFaults: ReadonlySet<string>;
@@ -111,10 +111,11 @@ export class SwarmTally {
       }
     }
     for (const [kind, tookEffect] of Object.entries(faultKinds)) {
+      const fault = withTarget(kind, options);
       if (tookEffect) {
-        this.#effectiveFaults.add(kind);
+        this.#effectiveFaults.add(kind).add(fault);
       } else {
-        this.#countWarning({ sentence: `no ${kind} fault took effect`, ineffectiveFault: kind }, options.seed);
+        this.#countWarning({ sentence: `no ${fault} fault took effect`, ineffectiveFault: fault }, options.seed);
       }
     }
   }
@@ -165,12 +166,14 @@ export class SwarmTally {
 
   /**
    * Whether a run lacks a verdict only because its kinds of fault never affect this system, while
-   * others do. Nodes that do not talk to each other notice no partition. That is a warning.
+   * others do. Nodes that do not talk to each other notice no partition, and neither does a
+   * dependency that the workload never uses. That is a warning.
    */
-  #drewIrrelevantFaults({ hasPassedChecks, faultKinds = {} }: SwarmRun): boolean {
+  #drewIrrelevantFaults({ options, hasPassedChecks, faultKinds = {} }: SwarmRun): boolean {
     const kinds = Object.keys(faultKinds);
     const areIrrelevant =
-      kinds.length > 0 && kinds.every((kind) => !this.#effectiveFaults.has(kind) && !this.#namedFaults.has(kind));
+      kinds.length > 0 &&
+      kinds.every((kind) => !this.#effectiveFaults.has(withTarget(kind, options)) && !this.#namedFaults.has(kind));
     return hasPassedChecks === true && areIrrelevant && this.#effectiveFaults.size > 0;
   }
 
@@ -202,6 +205,12 @@ export class SwarmTally {
       coverage: Object.fromEntries(this.#coverage),
     };
   }
+}
+
+/** Names a kind of fault with the nodes that a scenario has limited it to: `network (cache)`. */
+function withTarget(kind: string, { scenario, nemeses }: SwarmRun['options']): string {
+  const targets = new Set(nemeses.filter(({ name }) => name === kind).map(({ options }) => options['nodes']));
+  return scenario === undefined || targets.size !== 1 || targets.has(undefined) ? kind : `${kind} (${[...targets]})`;
 }
 
 function statusOf({ valid, abortCode, isUsageError }: SwarmRun): number {

@@ -32,6 +32,19 @@ it.each([
   expect(tally.status(false)).toBe(exitStatus[verdict]);
 });
 
+it('warns of a dependency that no partition affects, although others are affected', () => {
+  const aimedAt = (nodes: string) => ({
+    ...killed.options,
+    scenario: 'silent-outage',
+    nemeses: [{ name: 'partition', options: { nodes } }],
+  });
+  const tally = new SwarmTally(2, []);
+  tally.add({ ...killed, options: aimedAt('db'), faultKinds: { partition: true } });
+  tally.add({ ...unaffected, options: aimedAt('cache') });
+  expect(tally.status(false)).toBe(exitStatus.valid);
+  expect(tally.warnings().map(({ sentence }) => sentence)).toEqual(['no partition (cache) fault took effect']);
+});
+
 it('neither excuses nor hides a fault that the user named', () => {
   const tally = new SwarmTally(
     2,

@@ -63,7 +63,7 @@ class Member {
   }
 }
 
-/** What the readers of one log lack. */
+/** The messages that the readers of one log lack. */
 export class Readers {
   readonly #log: Log;
   readonly #members = new Map<string, Member>();

@@ -65,7 +65,7 @@ export interface Absence {
   readonly concerns: EntryFilter;
 }
 
-/** What an anomaly says, apart from the key. `sentence` has no period. */
+/** An anomaly without its key. `sentence` has no period. */
 interface Report {
   readonly sentence: string;
   readonly operations: readonly number[];
@@ -80,7 +80,7 @@ interface Variant {
   readonly position: 'position' | 'offset' | 'revision';
 }
 
-/** What a history shows about one log. */
+/** One log, as far as a history shows it. */
 export class Log {
   readonly variant: Variant;
   readonly entries: Entry[] = [];

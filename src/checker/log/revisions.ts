@@ -25,7 +25,7 @@ interface Update {
   deletes: readonly string[];
 }
 
-/** What watchers delivered at one revision. */
+/** The events that watchers delivered at one revision. */
 interface Revision {
   readonly keys: Set<string>;
   readonly deletes: { readonly key: string; readonly witness: Witness }[];

@@ -87,7 +87,7 @@ function describeValid({ acknowledged, endReads }: Stats, nodes: number): string
   return `${subject} delivered everywhere, in one order over ${plural(nodes, 'node')}${reads}`;
 }
 
-/** What the reads of one boot of a node returned. */
+/** The results of the reads from one boot of a node. */
 class Boot {
   readonly highWaterMark = new HighWaterMark();
   readonly #ranges: { readonly first: number; last: number }[] = [];

@@ -1,4 +1,4 @@
-// What a row of the table of scenarios (table.ts) consists of, and what it may depend on.
+// The type of a row in the table of scenarios (table.ts), and of its inputs.
 
 import type { ValuesOf } from '../../base/options.ts';
 import type { Random } from '../../base/random.ts';
@@ -8,7 +8,7 @@ import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import type { derivedOptions, plainOptions } from '../spec/run-options.ts';
 
-/** What one run sets out to test: its faults, and the load that suits them. */
+/** The purpose of one run: its faults, and the load that suits them. */
 export interface Scenario {
   readonly name: string;
   readonly summary: string;
