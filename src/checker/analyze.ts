@@ -7,6 +7,7 @@ import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
 import { httpErrorsName, lateWritesName } from './health/faults.ts';
+import { extractHardCases } from './health/hard-cases.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
 import { findOutages, withPauses } from './health/outages.ts';
@@ -74,6 +75,7 @@ function buildResults(
   machine?: MachineLoad,
 ): Results {
   const faults = withPauses(overview.faults(), overview.requests);
+  const hardCases = extractHardCases([...overview.nemesis.values()], faults);
   const baseResult = checkSafely(() => evaluateSanity(overview, faults, checked['progress']));
   // Require a minimum number of successful operations, unless the `progress` checker ran, which
   // enforces that minimum itself.
@@ -106,6 +108,7 @@ function buildResults(
     anomalies,
     findings,
     faults,
+    hardCases: hardCases.length > 0 ? hardCases : undefined,
     outages: findOutages(overview.requests, faults),
     stats: {
       ...overview.stats(),

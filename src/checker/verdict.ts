@@ -110,6 +110,20 @@ export interface FaultRecord {
   readonly operations: readonly number[];
 }
 
+/** A situation that is hard for a replicated system, and that a run tried to bring about. */
+export interface HardCaseRecord {
+  /** Such as `stale-candidate`. */
+  readonly name: string;
+  /** The situation in a few words, such as `n1 lags, then campaigns`. */
+  readonly title: string;
+  /** Whether the nodes' status showed the situation. */
+  readonly reached: boolean;
+  /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
+  readonly outcome: string;
+  /** Indices into `Results.faults`, in the order of injection. */
+  readonly faults: readonly number[];
+}
+
 /** Anomalies that have one cause. Every output lists findings, not anomalies. */
 export interface Finding {
   /** The kind of the anomaly that users notice, such as `lost`. */
@@ -223,6 +237,8 @@ export interface Results {
   readonly anomalies: readonly Anomaly[];
   readonly findings: readonly Finding[];
   readonly faults: readonly FaultRecord[];
+  /** Absent if the run played none. */
+  readonly hardCases?: readonly HardCaseRecord[] | undefined;
   readonly outages: readonly Outage[];
   /**
    * Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the

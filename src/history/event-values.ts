@@ -62,6 +62,20 @@ export const nodeRole = v.object({
 });
 export type NodeRole = ValueOf<typeof nodeRole>;
 
+export const hardCase = v.object({
+  /** Such as `stale-candidate`. */
+  name: v.string(),
+  /** The situation in a few words, such as `n1 lags, then campaigns`. */
+  title: v.string(),
+  /** Whether the nodes' status showed the situation. */
+  reached: v.boolean(),
+  /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
+  outcome: v.string(),
+  /** The names of its faults, in the order of their injection. */
+  faults: strings,
+});
+export type HardCaseValue = ValueOf<typeof hardCase>;
+
 /** A `RuleViolation`, which `checker/protocol.ts` describes with the names of the rules. */
 export const brokenRule = v.object({
   rule: v.string(),

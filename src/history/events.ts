@@ -23,6 +23,8 @@ const eventSchemas = {
   'node-role': values.nodeRole,
   /** For the first time, `status` showed that field, a snapshot, or a catch-up by snapshot. */
   reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
+  /** Spans the faults that bring about one of Raft's hard cases. No two such spans overlap. */
+  'hard-case': values.hardCase,
   /** Spans about a second of real time, and has the machine's worst delays in it. */
   'machine-load': values.machineLoad,
   /** A node exited, and no fault was the cause. */

@@ -111,7 +111,7 @@ function readEvidence(completion: Operation | null): Pick<FaultRecord, 'evidence
  * Returns the name that links a fault's operations. Falls back to the nemesis name, which may be
  * all that histories from other tools provide.
  */
-function faultName({ f, value }: Operation): string {
+export function faultName({ f, value }: Operation): string {
   const { fault } = recordOf(value);
   return typeof fault === 'string' ? fault : f.slice(f.indexOf('-') + 1);
 }

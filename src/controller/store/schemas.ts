@@ -4,6 +4,7 @@
 import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
 import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
+import { hardCase } from '../../history/event-values.ts';
 import { faultPlanSchema } from '../script.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
@@ -86,6 +87,7 @@ export const resultsSchema = v.object({
       faults: v.array(number),
     }),
   ),
+  hardCases: v.optional(v.array(v.object({ ...hardCase.entries, faults: v.array(number) }))),
   outages: v.array(
     v.object({ fromNs: number, toNs: number, served: number, hasEnded: v.boolean(), faults: v.array(number) }),
   ),
