@@ -45,7 +45,14 @@ export const bugs = [
     control: 'fixed',
     secondBug: 'completeJob is not awaited (graphile-rejection.js)',
   },
-  { name: 'bullmq', report: 'bullmq#4585', kinds: ['lost'], control: 'newest' },
+  {
+    name: 'bullmq',
+    report: 'bullmq#4585',
+    kinds: ['lost'],
+    control: 'newest',
+    secondBug: 'ioredis waits on a half-open connection in its handshake (ioredis-handshake.js)',
+    correct: 'guarded',
+  },
   {
     name: 'sequelize',
     report: 'sequelize#14902',

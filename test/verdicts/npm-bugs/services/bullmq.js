@@ -1,8 +1,9 @@
 import Redis from 'ioredis';
 import { serve } from './serve.js';
 
-const { Queue, Worker } = await import(`bullmq-${process.env.LIB}`);
-const connection = { host: 'cache' };
+const isGuarded = process.env.LIB === 'guarded';
+const { Queue, Worker } = await import(`bullmq-${isGuarded ? 'newest' : process.env.LIB}`);
+const connection = { host: 'cache', ...(isGuarded && { keepAlive: 5000 }) };
 const redis = new Redis(connection).on('error', () => {});
 const queue = new Queue('work', { connection }).on('error', () => {});
 new Worker('work', ({ data }) => redis.sadd('done', data.key), { connection }).on('error', () => {});
