@@ -141,6 +141,20 @@ export const mistakes = [
     to: 'request.lastLogIndex >= lastLogIndex && request.lastLogTerm >= 0 * lastLogTerm',
   },
   {
+    name: 'vote-ignores-index',
+    what: 'a voter ignores the length of the log if the last terms are equal',
+    file: 'protocol/election',
+    from: ' && request.lastLogIndex >= lastLogIndex',
+    to: '',
+  },
+  {
+    name: 'acknowledges-log-end',
+    what: 'a follower reports the end of its log as matching',
+    file: 'protocol/follower',
+    from: 'accept(context, from, append, matchIndex);',
+    to: 'accept(context, from, append, context.state.log.last);',
+  },
+  {
     name: 'commits-old-terms',
     what: 'a leader commits entries of earlier terms by counting (figure 8 of the paper)',
     like: 'logcabin/logcabin#44',

@@ -53,7 +53,7 @@ export function checkReadQuorum(
   const verb = others.length > 1 ? 'have' : 'has';
   const subject = others.length === 0 ? 'no node has' : `only ${formatList(others.sort())} ${verb}`;
   const problem = `${node} serves a read in term ${term}`;
-  const sentence = `${problem}, but ${subject} responded since the read began: no majority of ${missing}`;
+  const sentence = `${problem}, but ${subject} confirmed its leadership since the read began: no majority of ${missing}`;
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 

@@ -250,6 +250,15 @@ export function checkMatchIndex(
   return { rule: 'follower-progress', nodes: [leader, follower], sentence, entry: match, term };
 }
 
+/** Checks that a follower acknowledges only entries that it has compared with its leader's. */
+export function checkAckOffered(node: string, leader: string, match: number, offered: number, term: number): Verdict {
+  if (match <= offered) {
+    return null;
+  }
+  const sentence = `${node} acknowledges entry ${match} to ${leader}, but has compared their logs only up to ${offered}`;
+  return { rule: 'follower-progress', nodes: [node, leader], sentence, entry: match, term };
+}
+
 /** Checks that a follower acknowledges only entries that it has. */
 export function checkAckInLog(node: string, leader: string, match: number, last: number, term: number): Verdict {
   if (match <= last) {

@@ -14,6 +14,8 @@ export interface StartTrace extends TraceLine {
   readonly event: 'start';
   readonly members: readonly string[];
   readonly wallMs: number;
+  /** Whether a leader may serve reads under a lease. Only a trace with every message has it. */
+  readonly hasLeases?: boolean;
 }
 
 /**
@@ -54,6 +56,10 @@ export interface MessageTrace extends TraceLine {
   readonly entries?: number;
   /** Whether the vote was granted. */
   readonly granted?: boolean;
+  /** In a request for a vote, the term of the candidate's last entry. */
+  readonly lastTerm?: number;
+  /** Links a forwarded read to its response. */
+  readonly requestId?: number;
 }
 
 /**

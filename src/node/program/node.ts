@@ -175,7 +175,7 @@ function plantedStep(bug: PlantedBug | null, clock: Clock): Step | undefined {
 
 /** Reports each step and message to the observer and to the trace. */
 function createDriverTrace(
-  { node, members }: NodeSettings,
+  { node, members, timing }: NodeSettings,
   { clock, trace, observer }: NodeDeps,
   boot: number,
 ): DriverTrace {
@@ -184,6 +184,7 @@ function createDriverTrace(
   tracer?.started(
     members.map(({ name }) => name),
     clock.wallMs(),
+    timing?.leaseClockDrift !== undefined,
   );
   return {
     onStep: (before, after, events, effects) => {

@@ -2,7 +2,7 @@ import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Configuration, Entry, Message } from '../../raft/protocol/messages.ts';
 import { leaderOf, type State } from '../../raft/protocol/state.ts';
-import type { TracedEntry, TracedMember, TraceEvent, TraceLine } from '../../raft-rules/trace.ts';
+import type { MessageTrace, TracedEntry, TracedMember, TraceEvent, TraceLine } from '../../raft-rules/trace.ts';
 
 type WithoutTimestamp<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
 
@@ -36,8 +36,8 @@ export class Tracer implements DriverTrace {
     this.#formatPayload = formatPayload;
   }
 
-  started(members: readonly string[], wallMs: number): void {
-    this.#write({ event: 'start', members, wallMs });
+  started(members: readonly string[], wallMs: number, hasLeases: boolean): void {
+    this.#write({ event: 'start', members, wallMs, hasLeases });
   }
 
   /** Writes a line for each part of the state that a step has changed. */
@@ -154,7 +154,13 @@ function roleOf(state: State): { role: State['role']['name']; leader: string | n
   return { role: state.role.name, leader: leaderOf(state) };
 }
 
-function contentOf(message: Message): { readonly entries?: number; readonly granted?: boolean } {
+function contentOf(message: Message): Pick<MessageTrace, 'entries' | 'granted' | 'lastTerm' | 'requestId'> {
+  if (message.kind === 'request-vote') {
+    return { lastTerm: message.lastLogTerm };
+  }
+  if (message.kind === 'forward-read' || message.kind === 'read-index') {
+    return { requestId: message.requestId };
+  }
   if (message.kind === 'append-entries' && message.entries.length > 0) {
     return { entries: message.entries.length };
   }

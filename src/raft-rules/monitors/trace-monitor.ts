@@ -18,6 +18,7 @@ import type {
   TracedMember,
   TraceEvent,
 } from '../trace.ts';
+import { ResponseMonitor } from './response-monitor.ts';
 import { TracedLog } from './traced-log.ts';
 
 /** Boots are numbered from 1, so no line matches a node with this one, and none is checked. */
@@ -68,6 +69,7 @@ interface TracedNode {
 export class TraceMonitor {
   readonly #history: ProtocolHistory<TracedEntry>;
   readonly #nodes = new Map<string, TracedNode>();
+  readonly #responses = new Map<string, ResponseMonitor>();
   /** The nodes whose traces have gaps. */
   readonly incompleteNodes = new Set<string>();
 
@@ -87,6 +89,18 @@ export class TraceMonitor {
     } else if (event.event !== 'start') {
       this.incompleteNodes.add(event.node);
     }
+    this.#checkResponses(event, node?.boot === event.boot ? node : undefined);
+  }
+
+  #checkResponses(event: TraceEvent, node: TracedNode | undefined): void {
+    const responses = this.#responses.get(event.node);
+    if (event.event === 'start' && event.hasLeases !== undefined) {
+      this.#responses.set(event.node, new ResponseMonitor({ hasLeases: event.hasLeases }));
+    } else if (event.event === 'receive') {
+      responses?.onReceive(event, node);
+    } else if (event.event === 'send' && responses !== undefined && node !== undefined) {
+      this.#history.check(responses.onSend(event, node));
+    }
   }
 
   /**
@@ -96,6 +110,7 @@ export class TraceMonitor {
    * line.
    */
   markGap(name: string, hasGap: boolean): void {
+    this.#responses.delete(name);
     if (hasGap) {
       this.incompleteNodes.add(name);
     }
