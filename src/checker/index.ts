@@ -85,6 +85,7 @@ export {
   type CheckerResult,
   type FaultRecord,
   type Finding,
+  type HardCaseRecord,
   type HistoryStats,
   mergeValidity,
   type Outage,

@@ -112,7 +112,7 @@ export interface FaultRecord {
 
 /** A situation that is hard for a replicated system, and that a run tried to bring about. */
 export interface HardCaseRecord {
-  /** Such as `stale-candidate`. */
+  /** Such as `lagging-candidate`. */
   readonly name: string;
   /** The situation in a few words, such as `n1 lags, then campaigns`. */
   readonly title: string;

@@ -24,6 +24,7 @@ import {
   type ClusterInfo,
   dependenciesOf,
   existingNodesOf,
+  type NodeStatus,
   type SystemDefinition,
   survives,
   type WriteDelay,
@@ -448,6 +449,8 @@ export interface Cluster {
    * state cannot be observed, in which case `findLeader` queries the nodes.
    */
   readonly inspectLeader: (() => string | null) | null;
+  /** Likewise for the status of a node, which is null unless the node is running. */
+  readonly inspectStatus: ((node: string) => NodeStatus | null) | null;
 
   /**
    * Calls the listener whenever a node takes an important step, such as becoming a candidate or

@@ -63,7 +63,7 @@ export const nodeRole = v.object({
 export type NodeRole = ValueOf<typeof nodeRole>;
 
 export const hardCase = v.object({
-  /** Such as `stale-candidate`. */
+  /** Such as `lagging-candidate`. */
   name: v.string(),
   /** The situation in a few words, such as `n1 lags, then campaigns`. */
   title: v.string(),

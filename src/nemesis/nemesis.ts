@@ -1,7 +1,8 @@
 // The vocabulary of fault injection, from the general to the concrete:
 //
 // - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`.
-// - A `Nemesis` is a kind with options and a `Schedule`. `rounds.ts` or `dense.ts` runs it.
+// - A `Nemesis` is a kind with options and a `Schedule`. `rounds.ts` or `dense.ts` runs it, or
+//   `paced/scheduler.ts` if the cluster sets the pace.
 // - A `FaultTarget` is one choice that it made, as JSON: `{"shape":"halves","groups":[...]}`.
 // - A `Fault` is made from a target. It is injected and healed, and returns `Evidence` of its
 //   effect.
@@ -60,6 +61,10 @@ export interface LoadControl {
    * pending, or one has an unknown outcome. Null restores the usual load.
    */
   restrict(limit: { readonly node: string; readonly count: number } | null): void;
+  /** Keeps the clients of `node` idle. Null lets them go on. */
+  holdBack(node: string | null): void;
+  /** The number of operations that the load has sent to `node`. */
+  requestCount(node: string): number;
   acknowledgedWrites(): number;
 }
 

@@ -287,7 +287,7 @@ class Rounds implements RunningNemesis {
  */
 const maxAttempts = 10;
 
-async function chooseQuorumPreserving(
+export async function chooseQuorumPreserving(
   nemesis: Nemesis,
   cluster: Cluster,
   first: string | undefined,

@@ -2,13 +2,13 @@ import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { nodeStatus } from '../cluster/status.ts';
 import type { NodeStatus } from '../system/definition.ts';
-import { type DenseStepKind, denseStepKinds, type StepKind, type TriggerStep } from '../system/observer.ts';
+import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
 
 const statusTimeoutMs = 300;
 const pollIntervalMs = 10;
 
 /**
- * Waits up to `timeoutMs` for a node to take a step of the given kind, such as `snapshot`. Resolves
+ * Waits up to `timeoutMs` for one of `nodes` to take a step of a kind such as `snapshot`. Resolves
  * to that node, or to null on timeout.
  *
  * The first `skipCount` matching steps are ignored, unless steps have to be detected by polling.
@@ -17,10 +17,11 @@ const pollIntervalMs = 10;
  */
 export async function waitForStep(
   cluster: Cluster,
-  kind: StepKind,
+  kind: DenseStepKind,
   sleeper: CancellableSleep,
   timeoutMs: number,
   skipCount = 0,
+  nodes = cluster.nodes,
 ): Promise<string | null> {
   let node: string | null = null;
   let remainingSkips = skipCount;
@@ -30,7 +31,7 @@ export async function waitForStep(
   };
 
   const unsubscribe = cluster.onStep?.((step) => {
-    if (step.kind !== kind) {
+    if (step.kind !== kind || !nodes.includes(step.node)) {
       return;
     }
     if (remainingSkips > 0) {
@@ -40,7 +41,7 @@ export async function waitForStep(
     }
   });
   if (cluster.inspectLeader === null) {
-    void pollForStep(cluster, kind, sleeper, onStep);
+    void pollForStep(cluster, nodes, kind, sleeper, onStep);
   }
 
   await sleeper.sleep(timeoutMs);
@@ -54,7 +55,8 @@ export async function waitForStep(
  */
 async function pollForStep(
   cluster: Cluster,
-  kind: StepKind,
+  nodes: readonly string[],
+  kind: DenseStepKind,
   sleeper: CancellableSleep,
   onStep: (node: string) => void,
 ): Promise<void> {
@@ -72,7 +74,11 @@ async function pollForStep(
   };
 
   while (!sleeper.isCancelled) {
-    await Promise.all(servingNodes(cluster).map(poll));
+    await Promise.all(
+      servingNodes(cluster)
+        .filter((node) => nodes.includes(node))
+        .map(poll),
+    );
     await sleeper.sleep(pollIntervalMs);
   }
 }

@@ -1,7 +1,7 @@
 import { type CancellableSleep, type Clock, cancellableSleep, pollUntil } from '../base/ports/clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { findLeader } from '../cluster/status.ts';
-import type { StepKind } from '../system/observer.ts';
+import type { DenseStepKind } from '../system/observer.ts';
 import { leaderTimeoutMs } from './inject.ts';
 import type { FailoverTest, WriteMonitor } from './ports.ts';
 import { waitForStep } from './steps.ts';
@@ -46,14 +46,13 @@ export class Waits {
   }
 
   /** Resolves to the first result of `attempt` that is not null, or to null on timeout. */
-  poll<Result>(timeoutMs: number, attempt: () => Promise<Result | null>): Promise<Result | null> {
+  poll<Result>(
+    timeoutMs: number,
+    attempt: () => Promise<Result | null>,
+    intervalMs = sequencePollMs * this.#cluster.timeScale,
+  ): Promise<Result | null> {
     const deadlineNs = Math.min(this.#endNs, this.#clock.nowNs() + timeoutMs * 1e6);
-    return pollUntil(
-      this.#clock,
-      sequencePollMs * this.#cluster.timeScale,
-      { isExpired: () => !this.#hasTimeUntil(deadlineNs) },
-      attempt,
-    );
+    return pollUntil(this.#clock, intervalMs, { isExpired: () => !this.#hasTimeUntil(deadlineNs) }, attempt);
   }
 
   /**
@@ -114,9 +113,21 @@ export class Waits {
   /**
    * Resolves to the node that takes such a step after `skipCount` others, or to null on timeout.
    */
-  forStep(kind: StepKind, timeoutMs: number, skipCount: number): Promise<string | null> {
+  forStep(
+    kind: DenseStepKind,
+    timeoutMs: number,
+    skipCount: number,
+    nodes?: readonly string[],
+  ): Promise<string | null> {
     this.#stepSleeper = cancellableSleep(this.#clock);
-    return waitForStep(this.#cluster, kind, this.#stepSleeper, Math.max(0, timeoutMs), skipCount);
+    return waitForStep(
+      this.#cluster,
+      kind,
+      this.#stepSleeper,
+      this.isStopped ? 0 : Math.max(0, timeoutMs),
+      skipCount,
+      nodes,
+    );
   }
 
   #hasTimeUntil(deadlineNs: number): boolean {

@@ -30,6 +30,7 @@ const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation
     },
     onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
     findLeader: (nodes) => monitor.findLeader(nodes),
+    statusOf: (node) => monitor.statusOf(node),
     reachedStates: (disks) => monitor.coverage.states(disks.some(hasFullSegment)),
   };
 };

@@ -33,7 +33,7 @@ export const raftOptions = {
     summary: 'enables lease reads, given that clocks drift by less than this fraction, such as 0.1',
     default: 'none',
   },
-  'snapshot-every': { summary: 'the number of log entries between snapshots, or never', default: '1000' },
+  'snapshot-every': { summary: 'the number of log entries between snapshots, or never', default: '100' },
   limits: {
     summary: 'lowers internal limits to emulate heavy load, such as segmentBytes=4096,maxEntriesPerMessage=2',
     default: 'none',

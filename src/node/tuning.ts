@@ -4,7 +4,12 @@ import { plantedBugs } from './program/bugs.ts';
 import { randomNodeOptions, randomTiming } from './random-options.ts';
 
 export const raftTuning: SystemTuning = {
-  defaults: { opTimeoutMs: 5000, recoveryTimeoutMs: 30_000, clientsPerNode: 2 },
+  defaults: {
+    opTimeoutMs: 5000,
+    recoveryTimeoutMs: 30_000,
+    clientsPerNode: 3,
+    workloadOptions: { broadcast: { reads: 2 } },
+  },
   // Leases assume a bounded clock drift, so with leases enabled, inject only clock jumps.
   dockerFaults: (options) => ['power', 'disk', hasLeases(options) ? 'clock:fault=jump' : 'clock'],
   unsafeFaults: (options) => (hasLeases(options) ? ['clock'] : []),

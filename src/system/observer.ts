@@ -2,6 +2,7 @@ import { UsageError } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { ProtocolRule, RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
+import type { NodeStatus } from './definition.ts';
 import type { AnomalyFocus, ExplanationStep } from './explanation.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { SystemOptions } from './tuning.ts';
@@ -120,6 +121,8 @@ export interface ClusterMonitor {
   onNodeStart(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */
   findLeader(nodes: readonly string[]): string | null;
+  /** Returns the status that a running node would report, or null if it is still starting. */
+  readonly statusOf?: (node: string) => NodeStatus | null;
   /** The rare states that the nodes have reached so far. `disks` are the disks of all nodes. */
   reachedStates(disks: readonly StoredFiles[]): readonly string[];
 }

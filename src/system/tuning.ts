@@ -17,6 +17,8 @@ export interface SystemTuning {
     readonly opTimeoutMs: number;
     readonly recoveryTimeoutMs: number;
     readonly clientsPerNode: number;
+    /** The options of workloads, also in swarms, such as `{ broadcast: { reads: 3 } }`. */
+    readonly workloadOptions?: Readonly<Record<string, Readonly<Record<string, number>>>>;
   };
   /** Nemeses that default runs in Docker inject in addition to the usual ones, such as `power`. */
   readonly dockerFaults?: (options: SystemOptions) => readonly string[];

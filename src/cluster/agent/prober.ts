@@ -51,7 +51,7 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
   socket.bind(probePort);
 
   return {
-    probe: ({ round: roundId, peers, waitMs }) =>
+    probe: ({ round: roundId, peers, blocked = [], waitMs }) =>
       new Promise<void>((resolve) => {
         const round = getRound(rounds, roundId);
         const send = () => {
@@ -61,7 +61,7 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
           }
         };
         round.onProbe = () => {
-          if (peers.every((peer) => round.senders.has(peer))) {
+          if (peers.every((peer) => round.senders.has(peer) || blocked.includes(peer))) {
             resolve();
           }
         };

@@ -40,11 +40,16 @@ export interface AgentCalls {
     result: EchoStats;
   };
   /**
-   * Sends probe packets to the peers for `waitMs`, or until a probe for the same round has arrived
-   * from every peer.
+   * Sends probe packets to the peers for `waitMs`. Responds after that time, or once a probe for
+   * the same round has arrived from every peer that is not `blocked`.
    */
   probe: {
-    params: { readonly round: number; readonly peers: readonly string[]; readonly waitMs: number };
+    params: {
+      readonly round: number;
+      readonly peers: readonly string[];
+      readonly blocked?: readonly string[];
+      readonly waitMs: number;
+    };
     result: null;
   };
   /** Returns the addresses from which a probe has arrived in this round. */

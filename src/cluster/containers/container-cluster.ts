@@ -99,6 +99,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly machine: AgentMeter;
   readonly onRuleViolation = null;
   readonly inspectLeader = null;
+  readonly inspectStatus = null;
   readonly onStep = null;
   abstract readonly hosts: Cluster['hosts'];
   abstract readonly pauseMethods: Cluster['pauseMethods'];

@@ -159,7 +159,9 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     await Promise.all(
       this.#nodes.map((node) => {
         const peers = this.#nodes.flatMap((peer) => (peer === node ? [] : sharedAddresses(node, peer)));
-        return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
+        // Cut links are probed too, but waiting for them would add the full wait to every fault.
+        const blocked = this.linkFaultsFor(node.node).inbound;
+        return node.link.request('probe', { round, peers, blocked, waitMs: probeWaitMs });
       }),
     );
 

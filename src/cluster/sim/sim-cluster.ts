@@ -136,6 +136,7 @@ export class SimCluster implements Cluster {
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
   readonly inspectLeader;
+  readonly inspectStatus: Cluster['inspectStatus'];
   readonly onStep = this.#addStepListener.bind(this);
   readonly #options: SimOptions;
   readonly #random: Random;
@@ -205,6 +206,8 @@ export class SimCluster implements Cluster {
     const monitor = this.#createMonitor();
     this.#monitor = monitor;
     this.inspectLeader = monitor === null ? null : () => monitor.findLeader(this.#runningNodeNames());
+    const statusOf = monitor?.statusOf;
+    this.inspectStatus = statusOf ? (node) => (this.#runningNodeNames().includes(node) ? statusOf(node) : null) : null;
   }
 
   get hosts(): readonly (readonly string[])[] {

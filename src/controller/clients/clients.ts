@@ -108,6 +108,8 @@ export class Clients {
   #timer: Timer | null = null;
   /** While a nemesis restricts the load: the only node to use, and how many more writes it gets. */
   #limit: WriteLimit | null = null;
+  #heldBackNode: string | null = null;
+  readonly #requestCounts = new Map<string, number>();
   #isRunning = false;
   /** The operations whose time has come, and that wait for an idle worker. */
   #dueCount = 0;
@@ -197,6 +199,14 @@ export class Clients {
   /** See `LoadControl`. */
   restrict(limit: { readonly node: string; readonly count: number } | null): void {
     this.#limit = limit && { ...limit };
+  }
+
+  holdBack(node: string | null): void {
+    this.#heldBackNode = node;
+  }
+
+  requestCount(node: string): number {
+    return this.#requestCounts.get(node) ?? 0;
   }
 
   /** Performs one operation against a node, using an idle worker. Used after the load has ended. */
@@ -301,6 +311,7 @@ export class Clients {
       return false;
     }
 
+    this.#requestCounts.set(node, this.requestCount(node) + 1);
     // Under a restricted load, an operation uses up one write unless it turns out to write nothing.
     const limit = this.#limit;
     if (limit !== null) {
@@ -359,7 +370,7 @@ export class Clients {
     if (this.#limit !== null && (this.#limit.node !== node || this.#limit.count <= 0)) {
       return null;
     }
-    return node === undefined || this.#backoff.isBackingOff(node) ? null : node;
+    return node === undefined || node === this.#heldBackNode || this.#backoff.isBackingOff(node) ? null : node;
   }
 
   #invoke(worker: Worker, node: string, invocation: Invocation, onComplete: (completion: Completion) => void): void {

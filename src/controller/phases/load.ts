@@ -5,12 +5,14 @@ import { asChaosError } from '../../base/errors.ts';
 import { sleep, toDelayMs } from '../../base/ports/clock.ts';
 import { DenseScheduler } from '../../nemesis/dense.ts';
 import { faultWindows } from '../../nemesis/fault-windows.ts';
+import { PacedScheduler } from '../../nemesis/paced/scheduler.ts';
 import { replayFaults } from '../../nemesis/plan.ts';
 import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { scheduleNemesis } from '../../nemesis/rounds.ts';
 import { isDense } from '../../nemesis/schedule.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
 import type { Run } from '../run-state.ts';
+import { isPaced } from '../scenarios/pace.ts';
 /** Runs clients and nemeses until time is up and all faults are healed. The load goes on. */
 export async function applyLoadAndFaults(run: Run): Promise<void> {
   const { options, clients, context } = run;
@@ -76,7 +78,12 @@ function createNemeses(run: Run): readonly RunningNemesis[] {
     record: (operation) => run.record({ process: 'nemesis', ...operation }),
     failoverTest,
     writes,
-    load: { restrict: (limit) => run.clients.restrict(limit), acknowledgedWrites: writes.acknowledgedWrites },
+    load: {
+      restrict: (limit) => run.clients.restrict(limit),
+      holdBack: (node) => run.clients.holdBack(node),
+      requestCount: (node) => run.clients.requestCount(node),
+      acknowledgedWrites: writes.acknowledgedWrites,
+    },
   };
 
   const plan = context.scriptedFaults ?? run.options.script?.faults;
@@ -98,18 +105,27 @@ function scheduleNemeses(run: Run, ports: FaultDeps): readonly RunningNemesis[] 
       knownLeader,
     };
     const nemesis = createNemesis(spec, environment, timeLimitMs);
-    return { name: `${nemesis.name}-${index + 1}`, random, nemesis, schedule: nemesis.schedule };
+    const hasOptions = Object.keys(spec.options).length > 0;
+    return { name: `${nemesis.name}-${index + 1}`, spec, hasOptions, random, nemesis, schedule: nemesis.schedule };
   });
 
-  const inRounds = all.filter(({ schedule }) => !isDense(schedule));
+  const config = { system: cluster.system, nodeCount: options.nodes.length };
+  const paced = all.filter(({ spec }) => isPaced(spec, config, timeLimitMs));
+  const inRounds = all.filter((entry) => !isDense(entry.schedule) && !paced.includes(entry));
   const schedules = inRounds.map(({ schedule }) => schedule);
   const startNs = cluster.clock.nowNs();
+  const endNs = startNs + timeLimitMs * 1e6;
   const testsFailover = run.failoverTest !== undefined;
-  const windows = faultWindows(schedules, startNs, startNs + timeLimitMs * 1e6, testsFailover);
+  const windows = faultWindows(schedules, startNs, endNs, testsFailover);
   const running = inRounds.map(({ name, nemesis, random }, index) => {
-    const timing = { ...windows[index]!, random: random.fork('gaps') };
+    const injectsFirstFault = windows[index]!.injectsFirstFault && paced.length === 0;
+    const timing = { ...windows[index]!, injectsFirstFault, random: random.fork('gaps') };
     return scheduleNemesis(name, nemesis, ports, timing);
   });
+  if (paced.length > 0) {
+    const maxElectionTimeoutMs = options.system.timing?.electionTimeoutMs[1];
+    running.push(new PacedScheduler(paced, ports, { random: run.random.fork('pace'), endNs, maxElectionTimeoutMs }));
+  }
 
   const dense = all.flatMap(({ name, nemesis, schedule }) => (isDense(schedule) ? [{ name, nemesis, schedule }] : []));
   if (dense.length === 0) {

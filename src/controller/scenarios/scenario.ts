@@ -66,7 +66,7 @@ export interface Plan extends Settings {
 }
 
 /** Whether the nodes keep the data themselves, and are enough for a majority to outlive one. */
-export function isReplicated({ system, nodeCount }: SystemConfig): boolean {
+export function isReplicated({ system, nodeCount }: Pick<SystemConfig, 'system' | 'nodeCount'>): boolean {
   return nodeCount > 2 && dependenciesOf(system).size === 0;
 }
 

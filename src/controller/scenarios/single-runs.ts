@@ -1,5 +1,5 @@
 // The plans of the scenarios for single runs, and for series in Docker. Real time is scarce there,
-// so their faults have fixed schedules.
+// so their faults have fixed schedules, or follow the cluster's pace.
 
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
@@ -8,7 +8,8 @@ import { hasSchedule, type NemesisSpec, nemesisSpec, parseNemesis } from '../../
 import { dependenciesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
-import { allowedFaults, allows, fitsCluster, withNemesisOptions } from './allowed-faults.ts';
+import { allowedFaults, allows, fitsCluster, nightlyFaults, withNemesisOptions } from './allowed-faults.ts';
+import { setsPace } from './pace.ts';
 import { isReplicated, machineCountOf, type Plan, type Turn } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
@@ -119,6 +120,33 @@ function inPhases(turn: Turn, first: Phase, consensus: Phase | null): Plan | nul
 }
 
 export function standard(turn: Turn): Plan {
+  return setsPace(turn, turn.given.timeLimitMs) ? pacedStandard(turn) : timedStandard(turn);
+}
+
+/** The time that a run has for each kind of fault by default, and the least that one needs. */
+const usualMsPerKind = 6000;
+const minMsPerKind = 3000;
+
+/** Paced faults take turns, so more kinds get more time. Only optional kinds make way for less. */
+function pacedStandard(turn: Turn): Plan {
+  const usual = standardFaults(turn);
+  const optional = optionalFaults(turn).filter(({ name }) => !usual.some((spec) => spec.name === name));
+  const all = [...usual, ...optional];
+  const { timeLimitMs = Math.max(plainOptions.timeLimitMs.default, all.length * usualMsPerKind) } = turn.given;
+  return { nemeses: all.slice(0, Math.max(usual.length, Math.floor(timeLimitMs / minMsPerKind))), timeLimitMs };
+}
+
+/** All else that a system supports, unless it lists what it survives. */
+function optionalFaults(turn: Turn): readonly NemesisSpec[] {
+  if (turn.system.survives !== undefined) {
+    return [];
+  }
+  // In Docker, `network` needs kernel modules that the host may lack.
+  const general = turn.backend === 'sim' ? ['network', 'restart'] : ['restart'];
+  return [...nightlyFaults(turn), ...general.map(parseNemesis)].filter((spec) => fitsCluster(turn, spec));
+}
+
+function timedStandard(turn: Turn): Plan {
   const usualMs = plainOptions.timeLimitMs.default;
   const { timeLimitMs = usualMs } = turn.given;
   const specs = standardFaults(turn);

@@ -10,6 +10,7 @@ import { parseNemesis } from '../../nemesis/spec.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { allows } from './allowed-faults.ts';
 import { allowsDenseFaults, allowsPlannedChanges, dense, longOutage, plannedChanges, tornWrites } from './dense.ts';
+import { allowsHardCases, hardCases } from './pace.ts';
 import { calm, divergedLogs, heavyLoad, mixed } from './random-faults.ts';
 import { isReplicated, type Scenario, type ScenarioContext } from './scenario.ts';
 import {
@@ -30,7 +31,7 @@ export const scenarios: readonly Scenario[] = [
   // Single runs, and series in Docker.
   {
     name: 'standard',
-    summary: 'the default faults, overlapping',
+    summary: "the default faults; a replicated system sets their pace, and gets Raft's hard cases",
     mode: 'single',
     weight: 1,
     plan: standard,
@@ -129,6 +130,14 @@ export const scenarios: readonly Scenario[] = [
     weight: 3,
     tunedWeight: 0,
     plan: divergedLogs,
+  },
+  {
+    name: 'hard-cases',
+    summary: "Raft's hard cases, played with partitions, pauses and kills at the cluster's pace",
+    mode: 'swarm',
+    applies: allowsHardCases,
+    weight: 1,
+    plan: hardCases,
   },
 
   // Swarms of services. Races are their most common bugs, and the cheapest to find.

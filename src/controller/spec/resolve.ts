@@ -95,7 +95,11 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     workload: {
       name: workload.name,
       module: request.workload?.module ?? null,
-      options: { ...(hasTransactions && plan?.transactions), ...request.workload?.options },
+      options: {
+        ...defaults?.workloadOptions?.[workload.name],
+        ...(hasTransactions && plan?.transactions),
+        ...request.workload?.options,
+      },
     },
     nemeses,
     ...(plan && { scenario: plan.scenario }),

@@ -6,8 +6,7 @@ import type { Link } from '../../cluster/cluster.ts';
  *
  * - `halves`, `isolate-one`, `isolate-leader`: the groups cannot communicate in either direction.
  * - `one-way`: the first group cannot send to the second, but the second can send to the first.
- * - `bridge`: the first and last groups cannot communicate, but both can reach the single node
- *   between them.
+ * - `bridge`: all groups can reach the second, usually a single node, but not each other.
  * - `hosts`: the machines cannot communicate with each other.
  * - `ring`: each node reaches only its nearest neighbors in a ring, just enough to form a majority.
  *   Every node sees a different majority.
@@ -45,7 +44,7 @@ export function cutLinks(shape: PartitionShape, groups: Groups): Link[] {
     case 'one-way':
       return links(groups[0] ?? [], groups[1] ?? []);
     case 'bridge':
-      return [...links(groups[0] ?? [], groups[2] ?? []), ...links(groups[2] ?? [], groups[0] ?? [])];
+      return cutLinks('halves', groups.toSpliced(1, 1));
     case 'ring':
       return ringLinks(groups[0] ?? []);
     default:
@@ -59,7 +58,7 @@ export function describePartition(shape: PartitionShape, groups: Groups): string
     case 'one-way':
       return `${labels[0]} ↛ ${labels[1]}`;
     case 'bridge':
-      return `${labels[0]} | ${labels[2]}, bridged by ${labels[1]}`;
+      return `${labels.toSpliced(1, 1).join(' | ')}, bridged by ${labels[1]}`;
     case 'ring':
       return `ring ${labels[0]}`;
     default:

@@ -4,7 +4,6 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
-import { sleep } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
 import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
@@ -28,9 +27,6 @@ import {
   shapes,
   split,
 } from './partition-shapes.ts';
-
-const maxProbes = 3;
-const probeIntervalMs = 300;
 
 /** The nemesis that cuts links so that some nodes cannot communicate with others. */
 export const partition: NemesisKind = {
@@ -254,7 +250,8 @@ async function healAndProbe(
 ): Promise<Evidence> {
   const { dropped, packets } = await countDropped(cluster, links);
   await cluster.partitions.heal(faultName);
-  const stillClosed = await probeUntilOpen(cluster, links, probe);
+  const open = await probe();
+  const stillClosed = links.filter((link) => !includesLink(open, link));
 
   const evidence = [
     `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
@@ -263,21 +260,6 @@ async function healAndProbe(
       : `probes: still blocked after healing (possibly by another fault): ${formatLinks(stillClosed)}`,
   ];
   return { evidence, effective: dropped.length === links.length, observed: { dropped, stillClosed } };
-}
-
-/**
- * Returns the links that are still closed after healing. Closed links are probed up to three times,
- * because a probe may be lost just as a link reopens.
- */
-async function probeUntilOpen(cluster: Cluster, links: readonly Link[], probe: Probe): Promise<readonly Link[]> {
-  for (let attempt = 1; ; attempt++) {
-    const open = await probe();
-    const closed = links.filter((link) => !includesLink(open, link));
-    if (closed.length === 0 || attempt === maxProbes) {
-      return closed;
-    }
-    await sleep(cluster.clock, probeIntervalMs);
-  }
 }
 
 function includesLink(links: readonly Link[], link: Link): boolean {

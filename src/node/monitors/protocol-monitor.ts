@@ -16,7 +16,7 @@ import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts'
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
-import type { Progress, State } from '../../raft/protocol/state.ts';
+import { leaderOf, type Progress, type State } from '../../raft/protocol/state.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';
 import { ProtocolHistory } from '../../raft-rules/facts.ts';
 import {
@@ -44,6 +44,7 @@ import { CallerMonitor } from '../../raft-rules/monitors/caller-monitor.ts';
 import { LivenessMonitor } from '../../raft-rules/monitors/liveness-monitor.ts';
 import { type ObservedStep, StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
 import { StateLog } from '../../raft-rules/state-log.ts';
+import type { NodeStatus } from '../../system/definition.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
 import { StateCoverage } from './rare-states.ts';
 
@@ -97,6 +98,17 @@ export class ProtocolMonitor {
       }
     }
     return latest?.node ?? null;
+  }
+
+  /** Returns null while the node is starting. */
+  statusOf(node: NodeId): NodeStatus | null {
+    const state = this.#states.get(node);
+    if (state === undefined || this.#starting.has(node)) {
+      return null;
+    }
+    const { role, term, log, commitIndex, snapshot } = state;
+    const indexes = { lastIndex: log.last, commitIndex, snapshotIndex: snapshot?.index ?? 0 };
+    return { isLeader: role.name === 'leader', leader: leaderOf(state), term, ...indexes };
   }
 
   /**

@@ -13,7 +13,7 @@ import type { Lag, Perform, Workload, WorkloadContext, WorkloadRun } from '../wo
 /**
  * Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has
  * delivered. The option `reads` adds that many linearizable reads of the log's end for every nine
- * broadcasts.
+ * broadcasts, and lets the read-only clients make more.
  */
 export const broadcast: Workload<BroadcastClient> = {
   name: 'broadcast',
@@ -55,6 +55,7 @@ interface ReadCursor {
 
 export class BroadcastRun implements WorkloadRun {
   readonly next: WorkloadRun['next'];
+  readonly nextRead?: WorkloadRun['next'];
   readonly #context: WorkloadContext;
   readonly #cursors = new Map<string, ReadCursor>();
   #messages = 0;
@@ -66,11 +67,12 @@ export class BroadcastRun implements WorkloadRun {
 
   constructor(context: WorkloadContext) {
     this.#context = context;
-    this.next = mix(
-      [context.options['reads'] ?? 0, () => ({ f: 'read-end' })],
-      [1, ({ node }) => this.#readMore(node)],
-      [9, ({ node }) => this.probe(node)],
-    );
+    const { reads = 0 } = context.options;
+    const readEnd = (): Invocation => ({ f: 'read-end' });
+    if (reads > 0) {
+      this.nextRead = readEnd;
+    }
+    this.next = mix([reads, readEnd], [1, ({ node }) => this.#readMore(node)], [9, ({ node }) => this.probe(node)]);
   }
 
   probe(node: string): Invocation {

@@ -1,0 +1,34 @@
+// Decides which nemeses follow the cluster's pace and play hard cases (nemesis/paced/). Scenarios
+// ask for that as users do: by giving a nemesis no schedule.
+
+import { faultVerbs } from '../../nemesis/paced/hard-case.ts';
+import type { NemesisSpec } from '../../nemesis/spec.ts';
+import { allowedFaults, allows, isSchedulable } from './allowed-faults.ts';
+import { isReplicated, type Plan, type ScenarioContext, type SystemConfig, type Turn } from './scenario.ts';
+
+/** A shorter run may have no time to wait for a reaction. Each nemesis gets one timed fault. */
+const minPacedMs = 10_000;
+
+/** Only a replicated system reacts to a fault. Others just wait for its end. */
+export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
+  return isReplicated(config) && timeLimitMs >= minPacedMs;
+}
+
+export function isPaced(spec: NemesisSpec, config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs: number) {
+  return setsPace(config, timeLimitMs) && isSchedulable(spec) && !('call' in spec.options);
+}
+
+export function allowsHardCases(context: ScenarioContext): boolean {
+  const hasStatus = context.system.status !== undefined;
+  return hasStatus && setsPace(context, context.given.timeLimitMs) && caseNemeses(context).length > 0;
+}
+
+export function hardCases(turn: Turn): Plan {
+  // A system that does not state its timeouts spends the first seconds on a measured failover.
+  const timeLimitMs = turn.system.tuning?.timing === undefined ? 30_000 : minPacedMs;
+  return { nemeses: caseNemeses(turn), timeLimitMs, rate: 50, concurrency: { perNode: 4 } };
+}
+
+function caseNemeses(context: ScenarioContext): readonly NemesisSpec[] {
+  return allowedFaults(context).filter(({ name }) => name in faultVerbs && allows(context, name));
+}

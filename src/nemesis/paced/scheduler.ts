@@ -1,0 +1,287 @@
+// Runs the nemeses that have no schedule, at the cluster's own pace. A round begins when the nodes
+// have caught up. It is a hard case, or a plain fault that lasts until the cluster has reacted.
+//
+// Rounds never overlap, and each heals its faults, also if the run is stopped. Every nemesis gets
+// at least one round, even after the time limit.
+
+import { present } from '../../base/assert.ts';
+import { nowMs } from '../../base/ports/clock.ts';
+import type { Random } from '../../base/random.ts';
+import type { ReportedStatus } from '../../cluster/status.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
+import { split } from '../faults/partition-shapes.ts';
+import { healFault, injectFault, queryLeader } from '../inject.ts';
+import type { ChosenFault, Fault, FaultTarget } from '../nemesis.ts';
+import type { FaultDeps, RunningNemesis } from '../ports.ts';
+import { chooseQuorumPreserving } from '../rounds.ts';
+import { Waits } from '../waits.ts';
+import { Agenda, type PacedNemesis } from './agenda.ts';
+import { ClusterWatch } from './cluster-watch.ts';
+import {
+  type CaseContext,
+  type CaseFault,
+  type CaseNemesis,
+  faultVerbs,
+  fewWrites,
+  type HardCase,
+  missed,
+} from './hard-case.ts';
+
+/** The time that a plain fault, a hard case, and any round with its recovery need, in elections. */
+const neededElections = { fault: 1.5, hardCase: 3, round: 6 };
+/** The time between long faults, in multiples of their length. */
+const longFaultGap = 4;
+
+export interface PaceSettings {
+  readonly random: Random;
+  readonly endNs: number;
+  /** Undefined if the system does not state it. Its failovers are then measured. */
+  readonly maxElectionTimeoutMs: number | undefined;
+}
+
+export class PacedScheduler implements RunningNemesis {
+  readonly #ports: FaultDeps;
+  readonly #random: Random;
+  readonly #wait: Waits;
+  readonly #watch: ClusterWatch;
+  readonly #agenda: Agenda;
+  readonly #active = new Set<CaseFault>();
+  readonly #hits = new Map<string, number>();
+  #longFaultDueMs: number;
+
+  constructor(nemeses: readonly PacedNemesis[], ports: FaultDeps, settings: PaceSettings) {
+    this.#ports = ports;
+    this.#random = settings.random;
+    this.#wait = new Waits(ports.cluster, settings.endNs);
+    this.#watch = new ClusterWatch(ports, this.#wait, settings.maxElectionTimeoutMs);
+    this.#agenda = new Agenda(nemeses, settings.random.fork('agenda'));
+    this.#longFaultDueMs = this.#nowMs() + longFaultGap * this.#watch.limitMs;
+  }
+
+  async run(): Promise<void> {
+    const { failoverTest } = this.#ports;
+    if (failoverTest !== undefined || !this.#watch.showsElections) {
+      await this.#testFailover();
+    }
+
+    for (;;) {
+      const leader = await this.#awaitCalm();
+      const paced = this.#nextNemesis();
+      if (paced === undefined) {
+        return;
+      }
+      const hasTime = this.#hasTimeFor(neededElections.hardCase) && !this.#isLongFaultDue();
+      const hardCase = leader !== null && hasTime ? this.#agenda.nextCase(paced, leader) : null;
+      await (leader !== null && hardCase !== null ? this.#playCase(paced, hardCase, leader) : this.#playFault(paced));
+    }
+  }
+
+  stop(): void {
+    this.#wait.stop();
+  }
+
+  #nowMs(): number {
+    return nowMs(this.#ports.cluster.clock);
+  }
+
+  #hasTimeFor(elections: number): boolean {
+    return !this.#wait.isStopped && this.#wait.remainingMs() > elections * this.#watch.electionMs;
+  }
+
+  #isLongFaultDue(): boolean {
+    return this.#nowMs() >= this.#longFaultDueMs;
+  }
+
+  /** Returns undefined if the run is over. */
+  #nextNemesis(): PacedNemesis | undefined {
+    const { waiting } = this.#agenda;
+    if (this.#wait.isStopped) {
+      return undefined;
+    }
+    const reserved = neededElections.fault + waiting.length * neededElections.round;
+    return this.#hasTimeFor(reserved) ? this.#agenda.nextNemesis() : waiting[0];
+  }
+
+  /** Lets the cluster recover and serve a little. Resolves to its leader, if it has recovered. */
+  async #awaitCalm(): Promise<ReportedStatus | null> {
+    const watch = this.#watch;
+    const hasRecovered = await watch.forRecovery();
+    if (!watch.showsElections) {
+      // An acknowledged write does not show that a node has caught up.
+      await watch.sleep(1 + this.#random.fraction());
+      return null;
+    }
+    if (!hasRecovered) {
+      return null;
+    }
+    await watch.forWrites(this.#random.integer(fewWrites, 4 * fewWrites), 2 * watch.electionMs);
+    return watch.forLeader(watch.nodes, 0);
+  }
+
+  /** The first fault of an unknown system is long. It shows if and how fast the system fails over. */
+  async #testFailover(): Promise<void> {
+    const { cluster, failoverTest } = this.#ports;
+    await this.#awaitCalm();
+    const [paced] = this.#agenda.waiting;
+    if (paced === undefined || this.#wait.isStopped) {
+      return;
+    }
+
+    const { fault, leader } = await this.#injectPlain(paced, true);
+    const sinceNs = cluster.clock.nowNs();
+    await this.#holdLong(this.#awaitReaction(paced, fault, leader, failoverTest?.timeoutMs));
+    if (failoverTest !== undefined && fault.leavesQuorum) {
+      await this.#wait.forService(failoverTest, fault.hit, sinceNs);
+    }
+    await this.#healAll();
+    if (failoverTest !== undefined) {
+      failoverTest.isDone = true;
+    }
+  }
+
+  async #playFault(paced: PacedNemesis): Promise<void> {
+    const isLong = this.#isLongFaultDue() && !paced.nemesis.isPlannedChange;
+    const { fault, leader } = await this.#injectPlain(paced, isLong && this.#watch.showsElections);
+    const reaction = this.#awaitReaction(paced, fault, leader);
+    await (isLong ? this.#holdLong(reaction) : reaction);
+
+    // Once each nemesis has had a turn alone, half of the faults are joined by one of another.
+    if (this.#agenda.waiting.length === 0 && this.#random.fraction() < 0.5) {
+      const other = this.#agenda.nextNemesis();
+      if (other !== paced && !other.nemesis.isPlannedChange && this.#hasTimeFor(neededElections.fault)) {
+        await this.#injectPlain(other, false);
+        await this.#watch.sleep(1 + this.#random.fraction());
+      }
+    }
+    await this.#healAll();
+  }
+
+  async #injectPlain(paced: PacedNemesis, preservesQuorum: boolean) {
+    const { cluster } = this.#ports;
+    const round = this.#agenda.beginRound(paced);
+    const chosen = preservesQuorum
+      ? await chooseQuorumPreserving(paced.nemesis, cluster, undefined, round)
+      : await paced.nemesis.choose(cluster, undefined, round);
+    const { leader } = await queryLeader(this.#ports);
+    await this.#inject(paced, `${paced.name}-${round}`, chosen, leader);
+    return { fault: chosen.fault, leader };
+  }
+
+  /** Waits until the affected nodes have timed out, and the others have a leader that commits. */
+  async #awaitReaction(
+    { nemesis }: PacedNemesis,
+    { hit, leavesQuorum }: Fault,
+    leader: string | null | undefined,
+    failoverTimeoutMs?: number,
+  ): Promise<void> {
+    const watch = this.#watch;
+    const sinceMs = this.#nowMs();
+    // A leader may survive the other faults, such as a slow disk, and they need longer to show.
+    const disables = nemesis.name in faultVerbs;
+    if (disables && leavesQuorum && leader && hit.includes(leader)) {
+      const successor = await watch.forLeader(watch.except(...hit), failoverTimeoutMs);
+      if (successor !== null) {
+        watch.recordFailover(this.#nowMs() - sinceMs);
+      }
+    } else {
+      const isQuick = (disables && leavesQuorum) || nemesis.isPlannedChange;
+      await this.#wait.sleep((isQuick ? 1 : 2) * watch.electionMs);
+    }
+    if (leavesQuorum) {
+      await watch.forWrites(fewWrites, watch.limitMs - (this.#nowMs() - sinceMs));
+    }
+  }
+
+  /** Some outages begin only when a connection, a lease or a request times out. */
+  async #holdLong(reaction: Promise<void>): Promise<void> {
+    const watch = this.#watch;
+    const endMs = this.#nowMs() + watch.limitMs;
+    await reaction;
+    await watch.sleep((endMs - this.#nowMs()) / watch.electionMs);
+    // If no election shows that the cluster has noticed a fault, about every other one is long.
+    this.#longFaultDueMs = this.#nowMs() + (watch.showsElections ? longFaultGap : 0.5) * watch.limitMs;
+  }
+
+  async #playCase(paced: PacedNemesis, hardCase: HardCase, initial: ReportedStatus): Promise<void> {
+    const { cluster, record } = this.#ports;
+    const round = this.#agenda.beginRound(paced);
+    const faults: string[] = [];
+    const context = this.#createContext(paced.nemesis.name as CaseNemesis, initial, (target) => {
+      // A later fault must not wait for a query of the leader, which may take a timeout.
+      const leader = faults.length === 0 ? initial.node : cluster.inspectLeader?.();
+      const name = `${paced.name}-${round}.${faults.length + 1}`;
+      faults.push(name);
+      return this.#inject(paced, name, { target, fault: paced.nemesis.createFault(target, cluster) }, leader);
+    });
+
+    const { name } = hardCase;
+    beginEvent(record, 'hard-case', { name });
+    const played = await hardCase.play(context);
+    const result = this.#hasTimeFor(0) ? played : missed('the run ended first');
+    context.load.restrict(null);
+    context.load.holdBack(null);
+    await this.#healAll();
+    endEvent(record, 'hard-case', { name, title: hardCase.title(context), ...result, faults });
+  }
+
+  #createContext(
+    nemesis: CaseNemesis,
+    initial: ReportedStatus,
+    inject: (target: FaultTarget) => Promise<CaseFault>,
+  ): CaseContext {
+    const watch = this.#watch;
+    const random = this.#random;
+    const leader = initial.node;
+    const hitsOf = (node: string): number => this.#hits.get(node) ?? 0;
+    const [first, ...others] = random.shuffle(watch.except(leader)).sort((a, b) => hitsOf(a) - hitsOf(b));
+
+    return {
+      nemesis,
+      leader,
+      initial,
+      followers: [present(first, 'a follower'), ...others],
+      minorityCount: Math.floor((watch.nodes.length - 1) / 2),
+      random,
+      watch,
+      load: present(this.#ports.load, 'hard cases require control of the load'),
+      disable: (...nodes) => inject(this.#targetOf(nemesis, nodes)),
+      separate: (...nodes) => {
+        const [side, ...sides] = nodes.toSorted().map((node) => [node]);
+        return inject({ shape: 'bridge', groups: [side, watch.except(...nodes), ...sides] });
+      },
+    };
+  }
+
+  #targetOf(nemesis: CaseNemesis, nodes: readonly string[]): FaultTarget {
+    const { cluster } = this.#ports;
+    switch (nemesis) {
+      case 'partition':
+        return { shape: nodes.length === 1 ? 'isolate-one' : 'halves', groups: split(cluster.nodes, nodes) };
+      case 'pause':
+        return { target: 'named', nodes, method: this.#random.pick(cluster.pauseMethods) };
+      case 'kill':
+        return { target: 'named', nodes, signal: 'kill' };
+    }
+  }
+
+  async #inject(paced: PacedNemesis, name: string, chosen: ChosenFault, leader: string | null | undefined) {
+    const named = { name, nemesis: paced.nemesis.name, ...chosen, leader };
+    for (const node of chosen.fault.hit) {
+      this.#hits.set(node, (this.#hits.get(node) ?? 0) + 1);
+    }
+    await injectFault(this.#ports, named);
+
+    const active: CaseFault = {
+      heal: () => {
+        this.#active.delete(active);
+        return healFault(this.#ports, named);
+      },
+    };
+    this.#active.add(active);
+    return active;
+  }
+
+  async #healAll(): Promise<void> {
+    await Promise.all([...this.#active].map((fault) => fault.heal()));
+  }
+}
