@@ -19,6 +19,7 @@ export type { NightlyResult } from './nightly/finalize.ts';
 export { type CallOptions, nightly } from './nightly/index.ts';
 export type { Matrix, NightlyOptions } from './nightly/options.ts';
 export type { ProgressEvent } from './nightly/progress.ts';
+export type { RunDigest } from './report/digest.ts';
 export type { MigrationCommand } from './simulator/databases/postgres/content.ts';
 export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';

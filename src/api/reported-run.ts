@@ -12,6 +12,7 @@ import {
   type StoredRun,
   type StoredRunRequest,
 } from '../controller/store/stored-run.ts';
+import { digestOf } from '../report/digest.ts';
 import { writeReport } from '../report/write-report.ts';
 import { type Context, loggerOf } from './progress.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
@@ -109,6 +110,7 @@ function resultOf(run: StoredRun, cause: string | undefined): CheckedRun {
     historySha256,
     interrupted: test.ending?.interrupted ?? false,
     ...results,
+    digest: digestOf(run),
     ...(failure !== null && { error: errorToJson(failure) }),
     ...(detached.length > 0 && { detached }),
     ...(cause !== undefined && { cause }),

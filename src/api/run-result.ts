@@ -1,5 +1,6 @@
 import type { Results } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
+import type { RunDigest } from '../report/digest.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { ErrorJson } from './status.ts';
 
@@ -25,6 +26,8 @@ export interface CheckedRun extends Results {
    * The step that led to the first finding, as the report shows it. Absent if the traces show none.
    */
   readonly cause?: string;
+  /** The lines with which the terminal and the report sum up the run. */
+  readonly digest: RunDigest;
   /** The failure of the harness, or the interruption, that ended the run. */
   readonly error?: ErrorJson;
   /** The nodes that were left running. */

@@ -194,7 +194,7 @@ function summarizeFindings(findings: readonly Finding[], anomalies: readonly Ano
     parts.push(cause?.sentence ?? firstSentence(example.sentence), describeRefusal(example, overview));
   }
   if (others.length > 0) {
-    const titles = others.map(({ title }) => title.replace(/^The/, 'the'));
+    const titles = others.map(({ title }) => title.replace(/^(The|A) /, (article) => article.toLowerCase()));
     parts.push(`Also: ${titles.join('; ')}.`);
   }
   return parts.filter((part) => part !== '').join(' ');

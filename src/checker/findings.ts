@@ -96,8 +96,6 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   'wrong-total': ['read had a wrong total', 'reads had a wrong total'],
   'wrong-balance': ['read had wrong balances', 'reads had wrong balances'],
   'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],
-  'monotonic-reads': ['violation of monotonic reads', 'violations of monotonic reads'],
-  'read-your-writes': ['violation of read-your-writes', 'violations of read-your-writes'],
   G1a: ['read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'],
   G1b: ['read saw an intermediate write (G1b)', 'reads saw intermediate writes (G1b)'],
   'node-crash': ['node crashed', 'node crashes occurred'],
@@ -290,6 +288,10 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
   }
   if (kind === 'no-recovery') {
     return 'The system did not recover after the faults were healed';
+  }
+  // After one divergence, every later read of a session may count, so the number says little.
+  if (familyOf(kind) === 'sessions') {
+    return `A session guarantee was violated (${kind})`;
   }
   if (isProtocolRule(kind)) {
     return `The Raft invariant ${kind} was violated`;

@@ -49,7 +49,7 @@ export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
  * Whether a failure is the answer of a working system. Other tools record a held lock or an empty
  * queue as a failure without an error.
  */
-function isNormalResult({ f, error }: Operation): boolean {
+export function isNormalResult({ f, error }: Operation): boolean {
   if (!error) {
     return ['acquire', 'dequeue', 'cas'].includes(f);
   }

@@ -2,6 +2,7 @@ import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
+import { formatElapsed, plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { BatchRecord } from '../nightly/batch-record.ts';
@@ -39,6 +40,9 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         if (event.phase !== phase && !isSwarm) {
           announcePhase(terminal, event);
         }
+        if (!isSwarm) {
+          printEpisodes(terminal, event.episodes);
+        }
         terminal.setStatus(describeStatus(event));
         phase = event.phase;
         return;
@@ -68,11 +72,31 @@ function printRunError(terminal: Terminal, run: RunResult): void {
 
 type PhaseEvent = Extract<ProgressEvent, { type: 'phase' }>;
 
+/** The phases after the load are brief, and appear only in the status line. */
 function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirectory }: PhaseEvent): void {
-  terminal.log(detail === '' ? phase : `${phase}: ${detail}`);
-  if (phase === 'running' && backend === 'docker') {
+  if (phase === 'starting the cluster' && backend === 'docker') {
     const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellQuote(runsDirectory)}`;
-    terminal.log(`  to watch live at http://127.0.0.1:${defaultServePort}/, run: raft-chaos serve${flag}`);
+    terminal.log(`${phase}; to watch live at http://127.0.0.1:${defaultServePort}/, run: raft-chaos serve${flag}`);
+  }
+  if (phase === 'running') {
+    terminal.log(`running ${detail}`);
+  }
+}
+
+/** Of more episodes than this at once, as in a dense simulation, only the worst few are printed. */
+const maxEpisodes = 40;
+const worstEpisodes = 5;
+const titleWidth = 32;
+
+function printEpisodes(terminal: Terminal, episodes: PhaseEvent['episodes']): void {
+  const worst = episodes.toSorted((a, b) => b.stallNs - a.stallNs).slice(0, worstEpisodes);
+  const shown = episodes.length > maxEpisodes ? episodes.filter((episode) => worst.includes(episode)) : episodes;
+  for (const { startNs, title, outcome } of shown) {
+    terminal.logColumns(`${formatElapsed(startNs).padStart(8)}  `, title, titleWidth, outcome);
+  }
+  if (shown.length < episodes.length) {
+    const rest = plural(episodes.length - shown.length, 'other fault');
+    terminal.logText(`          Clients waited longest during these. The report has the ${rest}.`);
   }
 }
 

@@ -12,6 +12,7 @@ import { abbreviate, type Validity } from '../checker/verdict.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
+import { describeNotTested } from '../report/digest.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun, printScenario } from './print-run.ts';
 import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
@@ -35,8 +36,7 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   const { runs } = result;
   const last = runs.at(-1);
   // Gaps in the coverage matter only if nothing was found.
-  const missed = result.status === exitStatus.valid ? notTriedByAnyRun(result) : [];
-  const notes: readonly Note[] = missed.length === 0 ? others : [['not tried', missed.join('\n')], ...others];
+  const notes = result.status === exitStatus.valid ? [...notTestedByAnyRun(result), ...others] : others;
   if (last !== undefined) {
     printRun(terminal, last, runs.length === 1 ? notes : []);
   }
@@ -57,9 +57,13 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   }
 }
 
-function notTriedByAnyRun({ runs }: SeriesResult): string[] {
-  const [first = [], ...others] = runs.map((run) => ('folder' in run ? run.notTried : undefined));
-  return first.filter((situation) => others.every((notTried) => notTried?.includes(situation)));
+function notTestedByAnyRun({ runs }: SeriesResult): Note[] {
+  const [first, ...others] = runs.flatMap((run) => ('folder' in run ? [run.digest] : []));
+  if (first === undefined) {
+    return [];
+  }
+  const notTested = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
+  return notTested.length === 0 ? [] : [['not tested', describeNotTested({ ...first, notTested })]];
 }
 
 const maxPrintedSeeds = 10;

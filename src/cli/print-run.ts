@@ -2,7 +2,7 @@ import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
-import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
+import { type Note, printDigest, printNotes, printReportPath, printVerbatim } from './print-verdict.ts';
 import type { Terminal } from './terminal.ts';
 
 /**
@@ -20,12 +20,8 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
     return;
   }
 
-  terminal.printVerdict(run.valid, headlineOf(run));
-  printResults(terminal, run);
-  printScenario(terminal, run.scenario);
-  if (run.backend === 'sim') {
-    printVerbatim(terminal, 'history', `sha256 ${run.historySha256}`);
-  }
+  printDigest(terminal, run);
+  printScenario(terminal, run.valid === true ? undefined : run.scenario);
   printNotes(terminal, notes);
   printDetached(terminal, run.detached);
   printVerbatim(terminal, 'reproduce', run.command);

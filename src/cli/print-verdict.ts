@@ -1,4 +1,5 @@
 import { relative } from 'node:path';
+import type { CheckedRun } from '../api/run-result.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
 import { describeEffect } from '../checker/health/faults.ts';
@@ -13,6 +14,7 @@ import {
   formatList,
   type Results,
 } from '../checker/verdict.ts';
+import type { RunDigest } from '../report/digest.ts';
 import type { Terminal } from './terminal.ts';
 
 /** A fact below the checks, such as `['outage', 'from 3 s to 8 s']`. */
@@ -52,29 +54,55 @@ export function headlineOf({ valid, findings, checkers, summary }: Results): str
   return passed === all.length ? `All ${text}` : `${text}, ${all.length - passed} tested nothing`;
 }
 
-/**
- * Prints what follows the headline: the findings, the checks and the figures. `cause` is the step
- * that led to the first finding.
- */
-export function printResults(terminal: Terminal, results: Results & { readonly cause?: string }): void {
-  const { valid, summary, findings, checkers, cause } = results;
-  for (const [index, finding] of findings.entries()) {
+/** Prints what follows the headline of a checked history: the findings, all checks, the figures. */
+export function printResults(terminal: Terminal, results: Results): void {
+  printFindings(terminal, results);
+  terminal.print('');
+  const checks = Object.entries(results.checkers).map(([name, check]) => ({
+    outcome: checkOutcome(check),
+    name,
+    text: check.reason,
+  }));
+  printChecks(terminal, results, checks);
+  terminal.print('');
+  printNotes(terminal, [...describeStats(results.stats), ...describeCircumstances(results)]);
+}
+
+/** Prints the verdict of a run. It is brief, because each fault has had a line of its own. */
+export function printDigest(terminal: Terminal, run: CheckedRun): void {
+  const { valid, digest, outages, servers = [] } = run;
+  terminal.printVerdict(valid, valid === true ? digest.activity : headlineOf(run));
+  printFindings(terminal, run, run.cause);
+  printChecks(terminal, run, digest.checks);
+
+  const unexplained = outages.filter(({ faults }) => faults.length === 0);
+  printNotes(terminal, [
+    describeOperations(run.stats),
+    ...servers.map((server): Note => ['server', server]),
+    ...abbreviate(unexplained, maxListed, describeOutage).map((text): Note => ['outage', `${text} (no fault)`]),
+    ...digest.warnings.map((warning): Note => ['warning', warning]),
+  ]);
+}
+
+/** `cause` is the step that led to the verdict, which an unknown one may have too. */
+function printFindings(terminal: Terminal, results: Results, cause?: string): void {
+  if (cause !== undefined) {
+    printNotes(terminal, [['cause', cause]]);
+  }
+  for (const [index, finding] of results.findings.entries()) {
     if (index > 0) {
-      terminal.print('');
       terminal.printText(labelOf('also'), finding.title);
     }
     printNotes(terminal, describeFinding(results, finding, index === 0 ? cause : undefined));
   }
-  terminal.print('');
+}
 
-  const width = Math.max(...Object.keys(checkers).map((name) => name.length));
-  for (const [name, check] of Object.entries(checkers)) {
-    const isInHeadline = valid === 'unknown' && check.valid === 'unknown' && summary.includes(check.reason);
-    terminal.printCheck(checkOutcome(check), name.padEnd(width), isInHeadline ? 'no verdict' : check.reason);
+function printChecks(terminal: Terminal, { valid, summary }: Results, checks: RunDigest['checks']): void {
+  const width = Math.max(...checks.map(({ name }) => name.length));
+  for (const { outcome, name, text } of checks) {
+    const isInHeadline = valid === 'unknown' && outcome === 'unknown' && summary.includes(text);
+    terminal.printCheck(outcome, name.padEnd(width), isInHeadline ? 'no verdict' : text);
   }
-
-  terminal.print('');
-  printNotes(terminal, [...describeStats(results.stats), ...describeCircumstances(results)]);
 }
 
 /** The servers, the outages, the faults without a proven effect, and the warnings. */
@@ -110,9 +138,7 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
 
   const related = finding.anomalies.flatMap((index) => anomalies[index] ?? []);
   const violation = related.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
-  if (cause !== undefined) {
-    notes.push(['cause', cause]);
-  } else if (violation !== undefined) {
+  if (cause === undefined && violation !== undefined) {
     notes.push(['violation', violation.sentence]);
   }
 
@@ -144,10 +170,13 @@ function describeFault({ nemesis, description, startTime }: FaultRecord): string
   return `${nemesis} ${description} at ${formatElapsed(startTime)}`;
 }
 
-function describeStats(stats: Results['stats']): Note[] {
+function describeOperations(stats: Results['stats']): Note {
   const speed = describeThroughput(stats);
-  const latency = describeLatency(stats);
   const total = `${formatCount(stats.operations)} (${describeOutcomes(stats)})`;
-  const counts: Note = ['operations', speed === null ? total : `${total}; ${speed}`];
-  return latency === null ? [counts] : [counts, ['latency', latency]];
+  return ['operations', speed === null ? total : `${total}; ${speed}`];
+}
+
+function describeStats(stats: Results['stats']): Note[] {
+  const latency = describeLatency(stats);
+  return latency === null ? [describeOperations(stats)] : [describeOperations(stats), ['latency', latency]];
 }

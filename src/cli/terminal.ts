@@ -93,6 +93,20 @@ export class Terminal {
   }
 
   /**
+   * Prints a progress message with two wrapped columns after a label. In a log, it postpones the
+   * next status line, which only shows that the program is alive.
+   */
+  logColumns(label: string, left: string, leftWidth: number, right: string): void {
+    const lefts = wrap(escapeControl(left), leftWidth);
+    const rights = wrap(escapeControl(right), terminalWidth(process.stderr) - label.length - leftWidth - 2);
+    for (let row = 0; row < Math.max(lefts.length, rights.length); row++) {
+      const start = row === 0 ? label : ' '.repeat(label.length);
+      this.log(`${start}${(lefts[row] ?? '').padEnd(leftWidth)}  ${rights[row] ?? ''}`.trimEnd());
+    }
+    this.#lastLogMs = performance.now();
+  }
+
+  /**
    * Replaces the status line at the bottom of the terminal. If the output goes to a log, prints the
    * status every ten seconds instead.
    */
@@ -107,7 +121,7 @@ export class Terminal {
       return;
     }
     this.#erase();
-    this.#status = escapeControl(line).slice(0, Math.max(20, (process.stderr.columns ?? 80) - 1));
+    this.#status = escapeControl(line).slice(0, Math.max(20, terminalWidth(process.stderr) - 1));
     this.#redraw();
   }
 

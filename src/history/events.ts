@@ -21,6 +21,10 @@ const eventSchemas = {
   'first-operations': noValue,
   /** A node's reported role changed, or its commit index stalled. */
   'node-role': values.nodeRole,
+  /** A node became the leader, discarded entries of its log, or caught up after lagging. */
+  reaction: v.object({ node: v.string(), kind: v.picklist(['elected', 'truncation', 'caught-up']) }),
+  /** The commit index that each node last reported to `status`, at most twice a second. */
+  'commit-indexes': v.record(v.string(), v.number()),
   /** For the first time, `status` showed that field, a snapshot, or a catch-up by snapshot. */
   reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
   /** Spans the faults that bring about one of Raft's hard cases. No two such spans overlap. */

@@ -15,7 +15,7 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
       trace.onStep(before, after, events, effects);
       const kind = stepBetween(before, after);
       if (kind !== null) {
-        onStep({ kind, node });
+        onStep({ kind, node, commitIndex: after.commitIndex });
       }
     },
     onMessage: (event, from, to, message, id) => {

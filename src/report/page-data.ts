@@ -7,6 +7,16 @@ import { type Html, html, scriptJson } from './html.ts';
 export const outcomes = ['ok', 'fail', 'info'] as const;
 export const quantileNames = ['p50', 'p95', 'p99', 'max'] as const;
 
+const outcomeWords = new Map([
+  ['fail', 'failed'],
+  ['info', 'unknown'],
+]);
+
+/** The word that people see for a type of completion, as in the terminal. Others are unchanged. */
+export function outcomeWord(type: string): string {
+  return outcomeWords.get(type) ?? type;
+}
+
 /**
  * Completed operations per second in each interval. Operations that never completed are not
  * counted.
@@ -60,6 +70,18 @@ export interface FaultBand {
   readonly row: number;
   /** The index of the fault's colour in the stylesheet. */
   readonly colour: number;
+}
+
+type During<Facts> = readonly (Readonly<Facts> & { readonly from: number; readonly to: number })[];
+
+/** The data of the graph beside the lanes. Times are in seconds since the start of the run. */
+export interface NetworkData {
+  readonly nodes: readonly string[];
+  readonly links: readonly (readonly [string, string])[];
+  readonly leaders: During<{ node: string }>;
+  readonly episodes: During<{ title: string; outcome: string }>;
+  /** `cut` has links as `FROM TO`, and the other lists have nodes. */
+  readonly faults: During<Record<'cut' | 'degraded' | 'stopped', readonly string[]>>;
 }
 
 /** The data passed to the script in a nightly report, oldest run first. */

@@ -2,8 +2,10 @@
 // script and data are embedded. Text and tables are rendered here. The script (browser/report)
 // draws the charts, the diagram and the long lists, and makes them follow one time cursor.
 
+import { findEpisodes } from '../checker/episodes.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
+import { digestOf } from './digest.ts';
 import { renderDocument } from './document.ts';
 import { diagramSection } from './explanation/diagram-section.ts';
 import { verdictLabel } from './format.ts';
@@ -13,13 +15,16 @@ import { clientOperations } from './outcomes.ts';
 import { embeddedRun, shrunkRunNotice, withoutSecrets } from './reproduction.ts';
 import { logsPanel, operationsPanel } from './rows/panels.ts';
 import { findingsSection } from './sections/anomalies-section.ts';
-import { chartsSection, rolesFigure } from './sections/charts-section.ts';
+import { chartsSection } from './sections/charts-section.ts';
 import { checksSection, runLimits } from './sections/checks-section.ts';
 import { faultsSection } from './sections/faults-section.ts';
 import { headerSection } from './sections/header-section.ts';
+import { nodesSection } from './sections/nodes-section.ts';
 import { settingsSection } from './sections/settings-section.ts';
 import { statisticsSection } from './sections/statistics-section.ts';
+import { summarySection } from './sections/summary-section.ts';
 import { systemMap } from './sections/system-map.ts';
+import { hasRoles } from './timeline/lanes.ts';
 import { overview } from './timeline/overview.ts';
 import { buildTimeline } from './timeline/timeline.ts';
 import { findTwoLeaders } from './timeline/two-leaders.ts';
@@ -29,23 +34,28 @@ export function renderReport(run: ReportInput): string {
   const { test, results } = input;
   const pairs = clientOperations(input.operations);
   const timeline = buildTimeline(input);
-  const findings = findingsSection(input, timeline, input.explanations, findTwoLeaders(input, timeline));
-  const checks = checksSection(results, runLimits(input));
+  const episodes = findEpisodes(input.operations);
+  const digest = digestOf(input, episodes);
+  const findings = findingsSection(input, timeline, input.explanations, findTwoLeaders(input, timeline), {
+    isBrief: hasRoles(input),
+  });
+  const checks = checksSection(results, runLimits(input, digest));
   const { workload, system, seed } = test.options;
   const status = input.live === 'running' ? 'running' : verdictLabel(results.valid);
   const operations = operationsPanel(input, `${runFiles.history} in the run’s folder`);
 
-  // The findings come first. If there are none, the checks take their place.
+  // The first screen has the verdict, its cause, and the picture of the nodes.
   return renderDocument({
     title: `${status} · ${workload.name} on ${system.name} · seed ${seed}`,
     body: html`${headerSection(input)}
 ${shrunkRunNotice(input)}
-${findings ?? checks}
+${findings ?? summarySection(input, digest)}
+${nodesSection(input, timeline, episodes)}
 ${overview(timeline, results.outages)}
 <div id="panels">${diagramSection(input)}${operations}${logsPanel(input)}
-${chartsSection(results, pairs, timeline, rolesFigure(input, timeline))}</div>
-${faultsSection(input, timeline, systemMap(input, timeline))}
-${findings !== null && checks}
+${chartsSection(results, pairs, timeline)}</div>
+${faultsSection(input, timeline, systemMap(input, timeline), episodes)}
+${checks}
 ${statisticsSection(input, pairs)}
 ${settingsSection(input)}
 ${embeddedRun(input)}`,

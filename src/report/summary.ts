@@ -29,7 +29,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     ...faults(results),
     ...list('### Outages without a fault', outages(results)),
     ...list('### Warnings', (results.warnings ?? []).map(escapeMarkdown)),
-    ...list('### Not tried', (results.notTried ?? []).map(escapeMarkdown)),
+    ...list('### Not tested', (results.notTried ?? []).map(escapeMarkdown)),
     `### Run it again\n\n${codeBlock(test.command)}`,
   ];
   return `${parts.join('\n\n')}\n`;

@@ -27,7 +27,7 @@ const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFile
 /**
  * Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true,
  * the node traces are deleted afterwards. Resolves to the step that the report names as the cause
- * of the first finding, if any.
+ * of the first finding that has one, if any.
  */
 export async function writeReport(
   folder: string,
@@ -49,7 +49,9 @@ export async function writeReport(
   for (const { path } of discarded) {
     rmSync(join(folder, path));
   }
-  return describeCause(input.explanations[0]);
+  const index = input.explanations.findIndex(({ cause }) => cause !== null);
+  const cause = describeCause(input.explanations[index]);
+  return index > 0 ? `of the ${run.results.findings[index]?.kind} finding: ${cause}` : cause;
 }
 
 function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {

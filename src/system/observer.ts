@@ -91,6 +91,8 @@ export type DenseStepKind = (typeof denseStepKinds)[number];
 export interface TriggerStep {
   readonly kind: DenseStepKind;
   readonly node: string;
+  /** The node's commit index after the step, if it is known. */
+  readonly commitIndex?: number;
 }
 
 /** Facts about a cluster that only the simulator knows. */

@@ -42,7 +42,7 @@ describe('the final restart', () => {
   it.each([
     ['restarted-registers', '--workload rw-register:keys=1', /^INVALID.*After the final restart/s],
     ['restarted-registers', '--option style=bad-reads', /^UNKNOWN.*reads never succeeded/s],
-    ['restarted-queue', '--option style=bad-forgets', /^VALID.*not tried: +loss of elements/s],
+    ['restarted-queue', '--option style=bad-forgets', /^VALID.*not tested: +loss of elements/s],
     ['restarted-queue', '--nemesis kill:target=all --time-limit 20', /^INVALID.*lost/s],
     ['restarted-queue', '--option style=ok-redelivers', /^VALID/],
     ['restarted-queue', '--option style=bad-redelivers', /duplicated: After the final restart/],
@@ -86,7 +86,7 @@ describe('what a run did not try', () => {
     for (const [node = '', last, snapshot] of polls.split(',').map((poll) => poll.split(' '))) {
       observe(node, last === undefined ? null : { lastIndex: Number(last), snapshotIndex: Number(snapshot) });
     }
-    const others = ['power cut', 'leadership transfer', 'membership change', 'final restart'];
-    expect(notTried([], history, 'none').map((line) => line.split(':')[0])).toEqual([...expected, ...others]);
+    const others = ['final restart'];
+    expect(notTried(history, 'none').map((line) => line.split(':')[0])).toEqual([...expected, ...others]);
   });
 });

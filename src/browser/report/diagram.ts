@@ -47,7 +47,8 @@ class Diagram {
   constructor(data: DiagramData, steps: readonly ExplanationStep[]) {
     this.#data = data;
     this.#allSteps = steps;
-    this.#importantSteps = steps.filter((step) => !isRoutine(step));
+    // The start of the cluster, at negative times, is routine too.
+    this.#importantSteps = steps.filter((step) => !isRoutine(step) && step.timeNs >= 0);
 
     this.#box.addEventListener('click', (event) => this.#onClick(event));
     this.#box.addEventListener('keydown', (event) => this.#onKey(event));

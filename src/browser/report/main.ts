@@ -4,6 +4,7 @@ import { charts, enableRedraw } from '../charts.ts';
 import { enableCopying } from '../clipboard.ts';
 import { enableDiagram } from './diagram.ts';
 import { enableNavigation } from './navigation.ts';
+import { enableNetwork } from './network.ts';
 import { enableRefresh } from './refresh.ts';
 import { enableRows } from './rows.ts';
 import { drawRunCharts } from './run-charts.ts';
@@ -13,6 +14,9 @@ enableCopying();
 // An imported history has no diagram.
 if (document.getElementById('diagram') !== null) {
   void enableDiagram();
+}
+if (document.getElementById('network') !== null) {
+  enableNetwork();
 }
 drawRunCharts();
 enableRedraw();

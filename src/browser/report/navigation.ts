@@ -44,6 +44,8 @@ function followLink(event: MouseEvent): void {
   selectLink(fragment);
   if (fragment.includes('item=op')) {
     reveal('operations');
+  } else if (fragment.includes('item=F') && document.getElementById('nodes') !== null) {
+    reveal('nodes');
   } else if (link.closest('#panels') === null) {
     reveal('panels');
   }

@@ -1,6 +1,6 @@
 import type { Plugin, TooltipItem } from 'chart.js';
 import { formatDuration, formatSeconds } from '../../base/format.ts';
-import { type LatencyPoint, outcomes, quantileNames } from '../../report/page-data.ts';
+import { type LatencyPoint, outcomes, outcomeWord, quantileNames } from '../../report/page-data.ts';
 import {
   type ChartKind,
   type ChartSpec,
@@ -62,7 +62,7 @@ function latencyPoint(series: number, index: number): LatencyPoint | undefined {
 
 function drawThroughput(): void {
   const series = outcomes.map((name): Series => {
-    return { label: name, colour: name, data: bucketCenters(data.throughput[name]) };
+    return { label: outcomeWord(name), colour: name, data: bucketCenters(data.throughput[name]) };
   });
   /**
    * A chart plugin that makes each bar as wide as its time bucket. The Chart.js default width
@@ -96,7 +96,7 @@ const shapes = { ok: 'circle', fail: 'crossRot', info: 'triangle' } as const;
 function drawLatency(): void {
   const series = outcomes.map((name): Series => {
     return {
-      label: name,
+      label: outcomeWord(name),
       colour: name,
       data: data.latency[name].map(([x, y]) => ({ x, y })),
       pointStyle: shapes[name],

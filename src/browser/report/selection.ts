@@ -23,7 +23,7 @@ export function onSelect(listener: (selection: Selection) => void): void {
   listener(currentSelection());
 }
 
-/** Until the URL selects something, the page shows the moment of its first finding. */
+/** Until the URL selects something, the page shows the moment of its first finding or fault. */
 const initialMoment = document.querySelector('[data-moment]')?.getAttribute('data-moment') ?? '';
 
 export function currentSelection(): Selection {

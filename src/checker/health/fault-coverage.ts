@@ -18,7 +18,7 @@ const faultVerbs: Readonly<Record<string, string>> = {
   membership: 'left out',
 };
 
-/** The pause between two polls of a node's role, and how long a poll may take. */
+/** The longest pause between two polls of a node's role, and how long a poll may take. */
 export const rolePollMs = 500;
 export const roleTimeoutMs = 1000;
 
@@ -48,16 +48,34 @@ export function coverageWarnings(
   faults: readonly FaultRecord[],
   history: readonly Operation[],
 ): readonly string[] {
-  const leaderships = findLeaderships(history);
-  const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
-
   const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
-    const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
-    if (effective.length === 0) {
-      return [`no ${nemesis} fault took effect`];
-    }
-    const hit = new Set(effective.flatMap((fault) => fault.hit ?? []));
+    const isEffective = faults.some((fault) => fault.nemesis === nemesis && fault.effective);
+    return isEffective ? missedTargets(nodes, faults, history, [nemesis]) : [`no ${nemesis} fault took effect`];
+  });
+
+  if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown(faults, findLeaderships(history))) {
+    sentences.push('no node reported being leader, so it is unknown whether a fault hit the leader');
+  }
+  if (nemeses.length > 0) {
+    sentences.push(...uncuttableLinks(history));
+  }
+  return sentences;
+}
+
+/** Names the nodes, and the leader, that no effective fault of a kind hit: one sentence a kind. */
+export function missedTargets(
+  nodes: readonly string[],
+  faults: readonly FaultRecord[],
+  history: readonly Operation[],
+  kinds: readonly string[] = [...new Set(faults.map(({ nemesis }) => nemesis))],
+): string[] {
+  const leaderships = findLeaderships(history);
+  return kinds.flatMap((nemesis) => {
+    const effective = faults
+      .filter((fault) => fault.nemesis === nemesis && fault.effective)
+      .map((fault) => ({ ...fault, hit: targetsOf(fault, nodes) }));
+    const hit = new Set(effective.flatMap((fault) => fault.hit));
     // Some faults, such as a leadership transfer, do not target particular nodes, so there are no
     // missed nodes to report.
     if (hit.size === 0) {
@@ -65,7 +83,7 @@ export function coverageWarnings(
     }
 
     const neverTargeted = nodes.filter((node) => !hit.has(node));
-    if (isLeaderKnown && !effective.some((fault) => hitsLeader(fault, leaderships))) {
+    if (isLeaderKnown(faults, leaderships) && !effective.some((fault) => hitsLeader(fault, leaderships))) {
       neverTargeted.unshift('the leader');
     }
     if (neverTargeted.length === 0) {
@@ -75,14 +93,15 @@ export function coverageWarnings(
     const effect = ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`;
     return [`${formatList(neverTargeted)} ${verb} never ${effect}`];
   });
+}
 
-  if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown) {
-    sentences.push('no node reported being leader, so it is unknown whether a fault hit the leader');
-  }
-  if (nemeses.length > 0) {
-    sentences.push(...uncuttableLinks(history));
-  }
-  return sentences;
+/** A bridge cuts links of every node but its hub. In a ring, even the hub has lost some. */
+function targetsOf({ hit = [], hub }: FaultRecord, nodes: readonly string[]): readonly string[] {
+  return hub === undefined ? hit : nodes.filter((node) => node !== hub || hit.length > 0);
+}
+
+function isLeaderKnown(faults: readonly FaultRecord[], leaderships: readonly Leadership[]): boolean {
+  return leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
 }
 
 /**
@@ -114,15 +133,10 @@ function uncuttableLinks(history: readonly Operation[]): readonly string[] {
  * Lists what a run did not reach, each with the way to reach it. Most of it applies only to a
  * cluster whose roles were polled.
  */
-export function notTried(
-  faults: readonly FaultRecord[],
-  history: readonly Operation[],
-  finalRestart = 'none',
-): string[] {
+export function notTried(history: readonly Operation[], finalRestart = 'none'): string[] {
   const polledNodes = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
   const isPolled = polledNodes.size > 0;
   const isReplicated = polledNodes.size > 1;
-  const lacksFault = (name: string): boolean => !faults.some(({ nemesis, effective }) => nemesis === name && effective);
 
   const reached = new Set(eventsOf(history, 'reached').map(({ value }) => value));
   const reportsSnapshots = reached.has('snapshotIndex');
@@ -144,18 +158,6 @@ export function notTried(
       advice: 'catch-up by snapshot: keep fewer log entries, and pad messages',
     },
     {
-      applies: isPolled && lacksFault('power'),
-      advice: "power cut: --nemesis power, or default faults with 'power' in `survives`",
-    },
-    {
-      applies: isReplicated && lacksFault('transfer'),
-      advice: 'leadership transfer: --nemesis transfer alone (needs `administration`)',
-    },
-    {
-      applies: isReplicated && lacksFault('membership'),
-      advice: 'membership change: --nemesis membership alone (needs `administration`)',
-    },
-    {
       applies: restartIndex >= 0 && lastDequeue?.value === null,
       advice: 'loss of elements in the final restart (queue drained first): --nemesis kill:target=all',
     },
@@ -165,7 +167,7 @@ export function notTried(
     },
     {
       applies: isPolled && finalRestart !== 'all',
-      advice: "final restart: 'kill' in `survives`, or --final-restart all",
+      advice: 'final restart: --final-restart all',
     },
   ];
   return gaps.filter(({ applies }) => applies).map(({ advice }) => advice);

@@ -1,15 +1,18 @@
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
 import { asChaosError } from '../../base/errors.ts';
-import { formatCount, truncateText } from '../../base/format.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
-import { runFiles } from '../../controller/store/run-folder.ts';
-import { findRuns, nightlyDepth, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
+import { describeOperationCounts } from '../../checker/figures.ts';
+import type { Validity } from '../../checker/verdict.ts';
+import { readResults, runFiles } from '../../controller/store/run-folder.ts';
+import { findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
 import { nightlyFiles } from '../../nightly/folder.ts';
 import { readPastNightlies } from '../../nightly/past-nightlies.ts';
 import { nightlyRunsTable } from '../../nightly/report/trends-section.ts';
 import { renderDocument } from '../../report/document.ts';
-import { verdictLabel } from '../../report/format.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
+import { verdictBadge } from '../../report/sections/header-section.ts';
+import { headlineOf } from '../print-verdict.ts';
 import { isRunning } from './live-report.ts';
 
 /** The directories to serve, by the first segment of their URLs. */
@@ -31,7 +34,7 @@ export function renderIndex({ runs, nightly }: Directories): string {
     ...paths.slice(0, maxListedRuns).map((path) => runRow('runs', runs, path)),
   ];
 
-  const table = html`<table class="stack"><thead><tr><th>verdict</th><th>run</th><th>summary</th></tr></thead><tbody>${rows}</tbody></table>`;
+  const table = html`<table class="stack runs"><thead><tr><th>verdict</th><th>run</th><th>summary</th></tr></thead><tbody>${rows}</tbody></table>`;
   return renderDocument({
     title: 'raft-chaos runs',
     body: html`<section><h1>Runs</h1>
@@ -44,11 +47,28 @@ ${nightlySection(nightly)}`,
 
 function runRow(root: keyof Directories, directory: string, path: string): Html {
   const folder = join(directory, path);
-  const { valid, summary } = readVerdict(folder);
-  const verdict = valid === null ? 'no verdict' : verdictLabel(valid);
-  return html`<tr><td class="nowrap"><b>${isRunning(folder) ? 'running' : verdict}</b></td>
-<td class="wide"><a href="${linkTo(`${root}/${path}/${runFiles.report}`)}">${path}</a></td><td class="wide">${truncateText(summary, 200)}</td></tr>
+  const { valid, headline, size = '' } = summarize(folder);
+  const verdict = valid === null ? html`<span class="badge unchecked">no verdict</span>` : verdictBadge(valid);
+  const badge = isRunning(folder) ? html`<span class="badge running">running</span>` : verdict;
+  const { dir, base } = posix.parse(path);
+  const started = base.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d).*/, '$1-$2-$3 $4:$5:$6');
+  const link = html`<a href="${linkTo(`${root}/${path}/${runFiles.report}`)}">${dir || base}</a>`;
+  return html`<tr><td class="nowrap">${badge}</td><td>${link}<span class="note">${started}</span></td>
+<td class="wide">${headline}<span class="note">${size}</span></td></tr>
 `;
+}
+
+function summarize(folder: string): { valid: Validity | null; headline: string; size?: string } {
+  try {
+    const results = readResults(folder);
+    if (results === null) {
+      return { valid: null, headline: 'not checked' };
+    }
+    const size = `${plural(results.faults.length, 'fault')} · ${describeOperationCounts(results.stats)}`;
+    return { valid: results.valid, headline: headlineOf(results), size };
+  } catch (error) {
+    return { valid: null, headline: asChaosError(error, folder).message };
+  }
 }
 
 function nightlySection(directory: string): Content {

@@ -66,7 +66,7 @@ export function checkRun(
     checkers: withStuckNodesUnrecovered(results),
     summary: results.summary + ineffectiveFaultsNote(results),
     servers: spec.system.servers && describeServers(spec.system),
-    notTried: spec.script === null ? notTried(results.faults, history, spec.finalRestart) : undefined,
+    notTried: spec.script === null ? notTried(history, spec.finalRestart) : undefined,
     warnings: collectWarnings(spec, history, results),
   };
 }

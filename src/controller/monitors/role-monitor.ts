@@ -7,16 +7,28 @@ import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { StepFeed } from '../../nemesis/steps.ts';
 import type { NodeStatus } from '../../system/definition.ts';
+import { ReactionMonitor } from './reaction-monitor.ts';
 import type { StatusRules } from './status-rules.ts';
 
 /**
- * A commit index is recorded once it has stood still for this many polls. Recording each change
+ * A commit index is recorded once it has stood still for this long. Recording each change
  * would inflate the history.
  */
-const stalledPolls = 4;
+const stalledMs = 4 * rolePollMs;
+/** Real nodes are polled this often if they respond quickly, so that brief leaderships are seen. */
+const minPollMs = 100;
+/** The pause after a poll as a multiple of its duration, which bounds the load of a slow `status`. */
+const pausePerLatency = 5;
+
+/** Records the reactions of simulated nodes that are not polled. Returns a function that stops. */
+export function watchSteps(cluster: Cluster, record: RecordOperation): () => Promise<void> {
+  const reactions = new ReactionMonitor(cluster.clock, record, minPollMs);
+  const unsubscribe = cluster.onStep?.((step) => reactions.observeStep(step));
+  return async () => unsubscribe?.();
+}
 
 /**
- * Polls each node twice per second to see whether it is the leader. Role changes are recorded as
+ * Polls each node 2 to 10 times a second to see whether it leads. Role changes are recorded as
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
  * because their roles can be read from the traces. `rules` and `steps` get every response. Returns
  * a function that stops the polling.
@@ -29,12 +41,15 @@ export function watchRoles(
 ): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);
   const observeSnapshots = watchSnapshots(record);
+  const minPauseMs = cluster.backend === 'sim' ? rolePollMs : minPollMs;
+  const reactions = new ReactionMonitor(cluster.clock, record, minPauseMs + minPollMs);
 
   const poll = async (node: string): Promise<void> => {
     const roles = new RoleRecorder(node, record, { recordsCommits: rules !== null });
     let silences = 0;
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
+      const sentNs = cluster.clock.nowNs();
       const status = await nodeStatus(cluster, node, roleTimeoutMs);
       if (sleeper.isCancelled) {
         return;
@@ -47,12 +62,15 @@ export function watchRoles(
       } else if (starts === cluster.startCount(node)) {
         const incarnation = `${starts} ${status.boot ?? silences}`;
         rules?.add(status, incarnation, cluster.clock.nowNs());
+        reactions.observeStatus(status);
       }
 
-      roles.observe(status);
+      const latencyMs = (cluster.clock.nowNs() - sentNs) / 1e6;
+      const pauseMs = Math.min(rolePollMs, Math.max(minPauseMs, pausePerLatency * latencyMs));
+      roles.observe(status, pauseMs);
       steps.observe(node, status);
       observeSnapshots(node, status);
-      await sleeper.sleep(rolePollMs);
+      await sleeper.sleep(pauseMs);
     }
   };
 
@@ -70,8 +88,8 @@ class RoleRecorder {
   readonly #recordsCommits: boolean;
   #recorded: NodeRole | undefined;
   #lastCommitIndex: number | null | undefined;
-  /** The number of consecutive polls that have repeated `#lastCommitIndex`. */
-  #repeats = 0;
+  /** The sum of the pauses of the consecutive polls that have repeated `#lastCommitIndex`. */
+  #unchangedMs = 0;
 
   constructor(node: string, record: RecordOperation, { recordsCommits }: { readonly recordsCommits: boolean }) {
     this.#node = node;
@@ -80,17 +98,17 @@ class RoleRecorder {
   }
 
   /** `status` is null if the node did not respond. */
-  observe(status: ReportedStatus | null): void {
+  observe(status: ReportedStatus | null, pauseMs: number): void {
     const node = this.#node;
     const role = roleOf(status);
     // A term of 0 means that the node reports none.
     const term = status?.term || null;
     const commitIndex = status?.commitIndex ?? null;
-    this.#repeats = commitIndex === this.#lastCommitIndex ? this.#repeats + 1 : 0;
+    this.#unchangedMs = commitIndex === this.#lastCommitIndex ? this.#unchangedMs + pauseMs : 0;
     this.#lastCommitIndex = commitIndex;
 
     const hasChanged = role !== this.#recorded?.role || term !== this.#recorded.term;
-    const hasStalled = this.#repeats === stalledPolls && commitIndex !== this.#recorded?.commitIndex;
+    const hasStalled = this.#unchangedMs >= stalledMs && commitIndex !== this.#recorded?.commitIndex;
     if (hasChanged || (this.#recordsCommits && hasStalled)) {
       this.#recorded = { node, role, term, commitIndex };
       const value = this.#recordsCommits && term !== null ? this.#recorded : { node, role, term };

@@ -10,7 +10,7 @@ import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { formatNemesis, isInjectable, mayWipeNodes, nemesisSpec } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/definition.ts';
 import { interruptedError } from '../harness-failure.ts';
-import { watchRoles } from '../monitors/role-monitor.ts';
+import { watchRoles, watchSteps } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
@@ -99,6 +99,8 @@ export function startMonitors(run: Run): void {
     // A system's own monitor checks Raft's invariants better than polls can.
     const rules = observer?.createMonitor === undefined ? createStatusRules(run) : null;
     run.onClose(watchRoles(cluster, run.record, rules, run.steps));
+  } else {
+    run.onClose(watchSteps(cluster, run.record));
   }
 }
 

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
@@ -94,6 +95,14 @@ export interface WorkloadSpec {
 /** All nodes in a run: those that serve clients, and their dependencies. */
 export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>): readonly string[] {
   return [...nodes, ...system.dependencies];
+}
+
+/** Such as `5 nodes in Docker`. */
+export function describeNodes({ nodes, backend, kubernetes }: RunSpec): string {
+  if (backend === 'sim') {
+    return plural(nodes.length, 'simulated node');
+  }
+  return `${plural(nodes.length, 'node')} ${kubernetes === undefined ? 'in Docker' : 'on Kubernetes'}`;
 }
 
 const positive = v.pipe(v.number(), v.finite(), v.gtValue(0));

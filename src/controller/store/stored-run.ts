@@ -25,12 +25,14 @@ import { searchNodeLogs } from '../check/check-logs.ts';
 import { checkRun } from '../check/check-run.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';
 import { driveRun } from '../drive.ts';
+import { type EndedEpisode, EpisodeFeed } from '../episode-feed.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { executeRun } from '../run.ts';
 import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
+import { describeNodes } from '../spec/run-spec.ts';
 import { versions } from '../versions.ts';
 import {
   createRunFolder,
@@ -81,6 +83,8 @@ export interface RunProgress {
   readonly fault: string;
   /** The message of the most recent client error. Empty if there was none. */
   readonly lastError: string;
+  /** The faults that have ended since the last event. A simulation reports all of them at its end. */
+  readonly episodes: readonly EndedEpisode[];
 }
 
 export interface StoredRun {
@@ -322,6 +326,7 @@ class Recorder {
   readonly #folder: string;
   readonly #request: StoredRunRequest;
   readonly #counters = new RunCounters();
+  readonly #episodes = new EpisodeFeed();
   readonly #hash = createHash('sha256');
   #writer: HistoryWriter | null = null;
   #driverErrorCount = 0;
@@ -468,13 +473,18 @@ class Recorder {
   #reportProgress(): void {
     this.#requireHistory();
     const { options } = this.#request;
+    const isComplete = this.#phase === 'collecting logs';
+    const hasNews = isComplete || options.backend !== 'sim';
+    const { system, workload, timeLimitMs, seed } = options;
+    const facts = [system.name, describeNodes(options), workload.name, `${timeLimitMs / 1000} s`, `seed ${seed}`];
     this.#request.onProgress({
       phase: this.#phase,
-      detail: this.#phase === 'running' ? `${options.timeLimitMs / 1000} s, seed ${options.seed}` : '',
+      detail: this.#phase === 'running' ? facts.join(' · ') : '',
       elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
       counts: this.#counters.counts,
       fault: this.#counters.faults.join(', '),
       lastError: this.#counters.lastError,
+      episodes: hasNews ? this.#episodes.take(this.operations ?? [], { isComplete }) : [],
     });
   }
 }

@@ -30,7 +30,7 @@ const messagesBeforeCrash = 3;
 /** A message counts as the trigger of a violation if it arrived less than this long before. */
 const triggerWindowNs = 1e6;
 /** The diagram draws the start of these faults as a crash, and their end as a restart. */
-const stoppingFaults = ['kill', 'power', 'delete-pod'];
+export const stoppingFaults = ['kill', 'power', 'delete-pod'];
 
 /**
  * Builds an anomaly's explanation one step at a time. Callers pass in all history events and node
@@ -165,7 +165,9 @@ export class ExplanationBuilder {
     // The conflict is a clause that continues the step's text. It is empty if there is none.
     const isOk = pair.completion?.type === 'ok';
     const conflict = isOk ? this.#traceExplainer?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
-    this.#addStep({ ...step, text: step.text + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
+    // Positions count only messages. Beside the index of an entry, one would look off by a few.
+    const response = /\bentry \d/.test(conflict) ? step.text.replace(/, at position \d+$/, '') : step.text;
+    this.#addStep({ ...step, text: response + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
   }
 
   /** The traces may show that another node responded than the one that got the request. */

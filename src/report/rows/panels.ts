@@ -15,6 +15,7 @@ import { previewValue } from '../format.ts';
 import { type Content, type Html, html, scriptJson } from '../html.ts';
 import type { AnalyzedHistory, LogLine, ReportInput } from '../input.ts';
 import { type ClientOperation, clientOperations } from '../outcomes.ts';
+import { outcomeWord } from '../page-data.ts';
 import { citedIndices, describeValues } from '../sections/cited-operations.ts';
 import { anomalyId, listedAnomalies } from '../timeline/timeline.ts';
 import { embedRows, positionAt, type RowSource } from './embed.ts';
@@ -102,7 +103,7 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
       f: shortName(invocation.f),
       key: [...new Set(keysOf(invocation).map(shortName))],
       text: describeValues(pair, maxTextLength / 2),
-      outcome,
+      outcome: outcomeWord(outcome),
       error: error === undefined ? '' : truncateText(`${error.code}: ${error.message}`, maxTextLength),
       anomaly: [...new Set(indices.flatMap((index) => labels.get(index) ?? []))],
     },

@@ -32,30 +32,34 @@ interface AnomalyContext {
   readonly logs: LogIndex;
   readonly timeline: Timeline;
   readonly twoLeaders: readonly TwoLeaders[];
+  readonly isBrief: boolean;
 }
 
 /**
  * Renders the findings: what broke, its cause, the faults at the time, and the proof. The first
- * finding is open. `explanations` are in the order of the findings.
+ * finding is open, and so is the first that has a cause. `explanations` are in the order of the
+ * findings. `isBrief` folds more away, to leave the first screen to the nodes' lanes.
  */
 export function findingsSection(
   { results, operations }: AnalyzedHistory,
   timeline: Timeline,
   explanations: readonly Explanation[] = [],
   twoLeaders: readonly TwoLeaders[] = [],
+  { isBrief = false } = {},
 ): Content {
   if (results.findings.length === 0) {
     return null;
   }
   const pairOf = indexPairs(operations);
-  const context = { results, pairOf, logs: new LogIndex(operations, pairOf), timeline, twoLeaders };
+  const context = { results, pairOf, logs: new LogIndex(operations, pairOf), timeline, twoLeaders, isBrief };
+  const firstExplained = explanations.findIndex(({ cause }) => cause !== null);
   const listed = listedAnomalies(results);
   const entries = results.findings.slice(0, listed.length).map((finding, index) => {
     const [first, ...others] = listed[index] ?? [];
     const cause = explanations[index]?.cause ?? null;
     const description = describeAnomalyKind(finding.kind, first === undefined ? undefined : results.anomalies[first]);
     const heading = html`<h2>${finding.title}</h2> <span class="note">${description}</span>`;
-    const open = index === 0 ? html` open` : null;
+    const open = index === 0 || index === firstExplained ? html` open` : null;
     const best = first !== undefined ? example(finding, first, cause, context) : null;
     const more = moreExamples(finding, others, context);
     return html`<details class="finding" data-kind="${finding.kind}"${open}><summary>${heading}</summary>
@@ -69,8 +73,8 @@ ${restNote}</section>`;
 }
 
 /**
- * Explains a finding by its best example. If no cause is known, the proof is all there is, so it is
- * shown at once.
+ * Explains a finding by its best example. If no cause is known and no lanes follow, the proof is
+ * all there is, so it is shown at once.
  */
 function example(finding: Finding, index: number, cause: ExplanationStep | null, context: AnomalyContext): Content {
   const anomaly = context.results.anomalies[index];
@@ -84,15 +88,16 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
   const moment = atNs === undefined ? null : html` data-moment="${momentLink(atNs, id)}"`;
   const causeLine = cause === null ? null : html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`;
   const evidence = proof(anomaly, id, context);
-  const shownEvidence = cause === null ? evidence : folded('Proof', evidence);
   const subject = { finding, anomaly, id, cause, mark, atNs };
+  const sentence = anomalyLine(subject, context);
+  const faults = faultsLine(subject, context);
+  const leaders = leadersLine(subject, context);
+  const list = (...lines: Content[]): Content => lines.some(Boolean) && html`<dl class="lines">${lines}</dl>`;
 
-  return html`<div id="${id}"${moment}><dl class="lines">
-${causeLine}
-${anomalyLine(subject, context)}
-${faultsLine(subject, context)}
-${leadersLine(subject, context)}</dl>
-${shownEvidence}</div>`;
+  const parts = context.isBrief
+    ? [list(causeLine ?? sentence, faults), folded('Proof', [list(causeLine && sentence, leaders), evidence])]
+    : [list(causeLine, sentence, faults, leaders), cause === null ? evidence : folded('Proof', evidence)];
+  return html`<div id="${id}"${moment}>${parts}</div>`;
 }
 
 /** The anomaly by which a finding is explained. */
@@ -138,7 +143,7 @@ function leadersLine({ atNs }: Example, { twoLeaders }: AnomalyContext): Content
   return overlap === undefined ? null : html`<dt>Leaders</dt><dd>${overlap.sentence}</dd>`;
 }
 
-function describeCause({ text, source, timeNs }: ExplanationStep, id: string): Html {
+export function describeCause({ text, source, timeNs }: ExplanationStep, id?: string): Html {
   const sourceLine = source !== undefined ? html`<code class="source">${source}</code>` : null;
   const link = html`<a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>`;
   return html`<b>${text}</b> ${link}${sourceLine}`;

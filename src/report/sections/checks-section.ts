@@ -1,7 +1,12 @@
-import { restartWarnings } from '../../checker/health/crashes.ts';
-import { abbreviate, checkMarks, checkOutcome, formatList, type Results } from '../../checker/verdict.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { nodeNemesisKinds } from '../../nemesis/spec.ts';
+import {
+  abbreviate,
+  type CheckOutcome,
+  checkMarks,
+  checkOutcome,
+  formatList,
+  type Results,
+} from '../../checker/verdict.ts';
+import { type RunDigest, unreachedCases, untestedFaults } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import { verdictClass } from './header-section.ts';
@@ -14,46 +19,31 @@ export function checksSection({ checkers }: Results, limits: Content): Html {
   const ordered = [false, 'unknown', 'untested', true].flatMap((outcome) =>
     Object.entries(checkers).filter(([, checker]) => checkOutcome(checker) === outcome),
   );
-  const lines = ordered.map(([name, checker]) => {
-    const outcome = checkOutcome(checker);
-    const verdict = outcome === 'untested' ? outcome : verdictClass(outcome);
-    const mark = checkMarks[`${outcome}`];
-    return html`<dt><span class="${verdict}" role="img" aria-label="${verdict}">${mark}</span> ${name}</dt><dd>${checker.reason}</dd>`;
-  });
+  const lines = ordered.map(([name, checker]) => checkLine(checkOutcome(checker), name, checker.reason));
   return html`<section id="checks" aria-labelledby="checks-title"><h2 id="checks-title">Checks</h2>
 <dl class="lines">${lines}</dl>${limits}</section>`;
 }
 
-/** These faults only apply to systems with a leader. */
-const leaderFaults: readonly string[] = ['membership', 'transfer'];
-
-/** Lists the run's warnings, and what it did not try. */
-export function runLimits({ test, results, operations }: RunData): Content {
-  const { warnings = [], notTried = [] } = results;
-  const restarts = restartWarnings(operations);
-  const untried = untriedFaults(test.options, results);
-  return [
-    noteList('Servers', results.servers ?? []),
-    noteList('Warnings', restarts),
-    noteList('Not tried', [
-      ...notTried,
-      ...(untried.length > 0 ? [`${formatList(untried)} faults`] : []),
-      ...warnings.filter((warning) => !restarts.includes(warning)),
-    ]),
-  ];
+export function checkLine(outcome: CheckOutcome, name: string, text: string): Html {
+  const verdict = outcome === 'untested' ? outcome : verdictClass(outcome);
+  const mark = checkMarks[`${outcome}`];
+  return html`<dt><span class="${verdict}" role="img" aria-label="${verdict}">${mark}</span> ${name}</dt><dd>${text}</dd>`;
 }
 
-/** The kinds of faults that apply to the system, were not injected, and have no other note. */
-function untriedFaults({ nemeses }: RunSpec, { faults, notTried = [] }: Results): readonly string[] {
-  const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
-  const applicable = nodeNemesisKinds
-    .map(({ name }) => name)
-    .filter((name) => hasLeader || !leaderFaults.includes(name));
-
-  // A kind that was requested but never injected already has a warning.
-  const tried = new Set([...nemeses.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
-  const hasNote = (name: string): boolean => notTried.some((line) => new RegExp(`--nemesis ${name}[, ]`).test(line));
-  return applicable.filter((name) => !tried.has(name) && !hasNote(name));
+/** Lists the run's warnings, and all that it did not test. */
+export function runLimits({ test, results }: RunData, digest: RunDigest): Content {
+  const { warnings = [], notTried = [] } = results;
+  const kinds = untestedFaults(test.options, results);
+  return [
+    noteList('Servers', results.servers ?? []),
+    noteList('Warnings', digest.warnings),
+    noteList('Not tested', [
+      ...unreachedCases(results).map((name) => `the hard case ${name} was played, but not reached`),
+      ...notTried,
+      ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),
+      ...warnings.filter((warning) => !digest.warnings.includes(warning)),
+    ]),
+  ];
 }
 
 const maxNotes = 20;

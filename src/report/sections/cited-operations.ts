@@ -9,6 +9,7 @@ import { formatTime, previewValue } from '../format.ts';
 import { type Html, html } from '../html.ts';
 import { describeLogRequest, describeLogResult, logHighlights } from '../log/log-text.ts';
 import { formatTransaction } from '../micro-operations.ts';
+import { outcomeWord } from '../page-data.ts';
 import { TimeBars } from '../timeline/time-bars.ts';
 import { listedAnomalies, momentLink } from '../timeline/timeline.ts';
 
@@ -101,7 +102,7 @@ function operationLink({ invocation, completion }: Pair): Html | string {
 }
 
 function outcomeLabel({ completion }: Pair): Html {
-  const outcome = completion?.type ?? 'open';
+  const outcome = outcomeWord(completion?.type ?? 'open');
   const label = html`<span class="type ${outcome}">${outcome}</span>`;
   const error = completion?.error;
   if (error === undefined) {

@@ -1,15 +1,22 @@
+import { formatElapsed } from '../../base/format.ts';
+import type { Episode } from '../../checker/episodes.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import { describeImpact, describeQuorum } from '../../checker/health/outages.ts';
 import { faultPeriod } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
-import { type FaultSpan, faultLink, type Timeline } from '../timeline/timeline.ts';
+import { type FaultSpan, faultLink, momentLink, type Timeline } from '../timeline/timeline.ts';
 
 /**
  * Renders a table of the faults, with what clients noticed of each and the evidence that it took
- * effect. `map` shows the system's connections.
+ * effect. `map` shows the system's connections. A run's `episodes` come first, as in the terminal.
  */
-export function faultsSection({ results }: AnalyzedHistory, timeline: Timeline, map: Content = null): Content {
+export function faultsSection(
+  { results }: AnalyzedHistory,
+  timeline: Timeline,
+  map: Content = null,
+  episodes: readonly Episode[] = [],
+): Content {
   if (timeline.bands.length === 0 && map === null) {
     return null;
   }
@@ -25,7 +32,17 @@ export function faultsSection({ results }: AnalyzedHistory, timeline: Timeline, 
 <thead><tr><th>fault</th><th>time</th><th>outage and recovery</th>${hasLeader && html`<th>quorum left</th>`}<th>effect</th></tr></thead>
 <tbody>${rows}</tbody></table></div>`;
   return html`<section id="faults" aria-labelledby="faults-title"><h2 id="faults-title">Faults</h2>
-${map}${rows.length > 0 && table}</section>`;
+${episodes.length > 0 && episodeTable(episodes, timeline)}${map}${rows.length > 0 && table}</section>`;
+}
+
+function episodeTable(episodes: readonly Episode[], { bands }: Timeline): Html {
+  const rows = episodes.map(({ startNs, title, outcome, faults }) => {
+    const ids = faults.flatMap((index) => bands[index]?.id ?? []);
+    return html`<tr><td class="num">${formatElapsed(startNs)}</td><td><a href="${momentLink(startNs, ids[0])}">${title}</a>
+<span class="note">${ids.join(' ')}</span></td><td class="wide">${outcome}</td></tr>`;
+  });
+  return html`<div class="scroll" id="episodes" role="group" aria-label="What the cluster did" tabindex="0"><table class="stack">
+<thead><tr><th class="num">time</th><th>fault or hard case</th><th>what the cluster did</th></tr></thead><tbody>${rows}</tbody></table></div>`;
 }
 
 /** Names a fault, with a link that selects it. */

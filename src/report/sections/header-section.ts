@@ -1,5 +1,6 @@
 import { formatDuration, plural, truncateText } from '../../base/format.ts';
 import { checkMarks, type Validity } from '../../checker/verdict.ts';
+import { describeNodes } from '../../controller/spec/run-spec.ts';
 import type { TestRecord } from '../../controller/store/run-folder.ts';
 import { verdictLabel } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -47,15 +48,8 @@ export function headerSection(run: RunData): Html {
   const facts = bug === null ? [] : [`planted bug ${bug}`];
   const chosenOptions = system.overridden.filter((name) => bug === null || name !== 'bug');
   facts.push(...chosenOptions.map((name) => `${name}=${system.options[name]}`));
-  facts.push(describeNodes(test), `seed ${seed}`);
+  facts.push(describeNodes(test.options), `seed ${seed}`);
   return verdictHeader(run, `${workload.name} on ${describeSystem(test)}`, facts);
-}
-
-function describeNodes({ options: { nodes, backend, kubernetes } }: TestRecord): string {
-  if (backend === 'sim') {
-    return plural(nodes.length, 'simulated node');
-  }
-  return `${plural(nodes.length, 'node')} ${kubernetes === undefined ? 'in Docker' : 'on Kubernetes'}`;
 }
 
 function describeSystem({ options, cluster }: TestRecord): string {

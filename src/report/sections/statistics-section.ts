@@ -6,7 +6,7 @@ import { formatCounts } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import type { ClientOperation } from '../outcomes.ts';
-import { outcomes, quantileNames } from '../page-data.ts';
+import { outcomes, outcomeWord, quantileNames } from '../page-data.ts';
 import { sortedLatencies } from '../timeline/series.ts';
 
 const meanings = { ok: 'happened', fail: 'certainly did not happen', info: 'may have happened' };
@@ -28,7 +28,7 @@ function functionTable(stats: HistoryStats, pairs: readonly ClientOperation[]): 
   const rows = Object.entries(stats.byFunction).map(([f, counts]) => functionRow(f, counts, byFunction.get(f) ?? []));
   const totals = rows.length > 1 && html`<tfoot>${functionRow('all', stats, [])}</tfoot>`;
   return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">
-<thead><tr><th>function</th>${numberHeadings(['operations', ...outcomes])}<th>errors</th></tr></thead>
+<thead><tr><th>function</th>${numberHeadings(['operations', ...outcomes.map(outcomeWord)])}<th>errors</th></tr></thead>
 <tbody>${rows}</tbody>${totals}</table></div>`;
 }
 
@@ -61,7 +61,7 @@ function outcomeRow(outcome: keyof OutcomeCounts, count: number, pairs: readonly
     const ns = quantile(sorted, q);
     return html`<td class="num">${ns === null ? '–' : formatDuration(ns)}</td>`;
   });
-  return html`<tr><td><span class="type ${outcome}">${outcome}</span></td><td>${meanings[outcome]}</td><td class="num">${formatCount(count)}</td>${cells}</tr>
+  return html`<tr><td><span class="type ${outcomeWord(outcome)}">${outcomeWord(outcome)}</span></td><td>${meanings[outcome]}</td><td class="num">${formatCount(count)}</td>${cells}</tr>
 `;
 }
 

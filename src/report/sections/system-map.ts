@@ -3,14 +3,13 @@
 // reused here.
 
 import { addToList, addToSet } from '../../base/multimap.ts';
-import { isTexts, recordOf } from '../../base/value-checks.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import type { Link } from '../../cluster/cluster.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
-import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
+import { faultReach } from '../timeline/fault-reach.ts';
 import type { FaultSpan, Timeline } from '../timeline/timeline.ts';
 
 const boxHeight = 28;
@@ -122,29 +121,12 @@ function faultsByLink(
 ): ReadonlyMap<string, readonly FaultSpan[]> {
   const linkFaults = new Map<string, FaultSpan[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {
-    // A fault's first operation in the history records its target.
-    const [injectionIndex] = band.fault.operations;
-    const injection = injectionIndex === undefined ? undefined : operations[injectionIndex];
-    const target = recordOf(recordOf(injection?.value)['target']);
-    for (const link of faultLinks(band.fault.nemesis, target)) {
+    const { cut, degraded } = faultReach(band.fault, operations);
+    for (const link of [...cut.map(({ from, to }) => `${from} ${to}`), ...degraded]) {
       addToList(linkFaults, link, band);
     }
   }
   return linkFaults;
-}
-
-/**
- * Returns the links affected by a fault, each as `FROM TO`. A bare node name means all of that
- * node's links.
- */
-function faultLinks(nemesis: string, { shape, groups, nodes }: Readonly<Record<string, unknown>>): readonly string[] {
-  if (nemesis === 'network' && isTexts(nodes)) {
-    return nodes;
-  }
-  if (nemesis !== 'partition' || !Array.isArray(groups) || !groups.every(isTexts)) {
-    return [];
-  }
-  return cutLinks(shape as PartitionShape, groups).map(({ from, to }) => `${from} ${to}`);
 }
 
 function drawConnection(

@@ -4,11 +4,13 @@
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
+import { machinesOf } from '../../controller/spec/run-spec.ts';
 import type { NodeTrace } from '../../system/node-trace.ts';
 import { formatTime } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import { axisRow, cursorLine, label, percent, span } from './axis.ts';
+import { affectedNodes } from './fault-reach.ts';
 import {
   type CommitStep,
   commitSteps,
@@ -19,32 +21,52 @@ import {
   silentPeriods,
   type TimeRange,
 } from './lane-segments.ts';
-import type { Timeline } from './timeline.ts';
+import type { FaultSpan, Timeline } from './timeline.ts';
 
-const roleHeight = 20;
-const commitHeight = 20;
+const roleHeight = 18;
+const commitHeight = 18;
 const laneHeight = roleHeight + commitHeight + 4;
 
-/** Draws one lane per node, with the node's role and term on top and its commit index below. */
+export function hasRoles({ traces }: ReportInput): boolean {
+  return [...traces.values()].some(({ roles }) => roles.length > 0);
+}
+
+/**
+ * Draws one lane per node, with the node's role and term on top. Below are its commit index, and
+ * the faults that affected it.
+ */
 export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
-  const { nodes } = input.test.options;
+  const { options } = input.test;
   const maxCommit = [...input.traces.values()]
     .flatMap(({ commits }) => commits)
     .reduce((max, { commitIndex }) => Math.max(max, commitIndex), 0);
-  const lanes = nodes.map((node) => lane(node, input, timeline, maxCommit));
-  const bands = timeline.bands.map(
-    (band) =>
-      html`<rect class="shade c${band.colour}" ${span(band.fromNs, band.toNs, timeline.endNs)} y="0" height="100%"/>`,
-  );
+  const affected = timeline.bands.map(({ fault }) => affectedNodes(fault, input.operations));
+  const lanes = machinesOf(options).map((node) => {
+    const own = { ...timeline, bands: timeline.bands.filter((_, index) => affected[index]!.has(node)) };
+    return hasRoles(input) && options.nodes.includes(node) ? lane(node, input, own, maxCommit) : faultLane(node, own);
+  });
   return html`<div class="lanes" id="lanes">
-<svg class="plot backdrop" aria-hidden="true"><svg class="zoom" x="0%" width="100%" height="100%">${bands}</svg></svg>
 ${lanes}
 <svg class="plot marks" aria-hidden="true"><svg class="zoom" x="0%" width="100%" height="100%">${cursorLine}</svg></svg>
 ${axisRow}
 </div>`;
 }
 
-function lane(node: string, input: ReportInput, { endNs }: Timeline, maxCommit: number): Html {
+/** The lane of a machine without roles. `bands` are the faults that affected it. */
+function faultLane(node: string, { bands, endNs }: Timeline): Html {
+  const description = `${node}: ${plural(bands.length, 'fault')}`;
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b></div>
+<svg class="plot" height="${laneHeight - roleHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
+${bands.map((band) => faultBar(band, 0, endNs))}</svg></svg></div>`;
+}
+
+function faultBar({ id, fault, colour, fromNs, toNs }: FaultSpan, y: number, endNs: number): Html {
+  const shape = html`${span(fromNs, toNs, endNs)} y="${y + 1}" height="${commitHeight + 2}"`;
+  const title = `${id} ${fault.nemesis} ${fault.description}`;
+  return html`<rect class="hit c${colour}${!fault.effective && ' idle'}" ${shape}><title>${title}</title></rect>`;
+}
+
+function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxCommit: number): Html {
   const trace = input.traces.get(node);
   const offsetNs = ownValue(input.test.traceOffsetsNs, node);
   if (trace === undefined) {
@@ -68,6 +90,7 @@ function lane(node: string, input: ReportInput, { endNs }: Timeline, maxCommit: 
 
   return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitLabel(trace)}</div>
 <svg class="plot" height="${laneHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
+${bands.map((band) => faultBar(band, roleHeight, endNs))}
 ${roleBars}
 ${silentBars}
 ${termLabels}
@@ -117,14 +140,14 @@ function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], end
   if (until <= fromNs) {
     return null;
   }
-  return label({ long: `term ${term}`, short: String(term), y: 14, style: role }, { fromNs, toNs: until }, endNs);
+  return label({ long: `term ${term}`, short: String(term), y: 13, style: role }, { fromNs, toNs: until }, endNs);
 }
 
 function drawMark(node: string, { kind, atNs, description, count }: LaneMark, endNs: number): Html {
   const x = percent(atNs, endNs);
   const last = count > 1 ? `, the last of ${count} in quick succession` : '';
   const title = `${node}, ${formatTime(atNs)}: ${markPrefixes[kind]} ${description}${last}`;
-  const ends = html`x1="${x}%" x2="${x}%" y1="${roleHeight - 5}" y2="${roleHeight + 3}"`;
+  const ends = html`x1="${x}%" x2="${x}%" y1="${roleHeight - 3}" y2="${roleHeight + 2}"`;
   return html`<line class="mark ${kind}" ${ends}><title>${title}</title></line>
 `;
 }

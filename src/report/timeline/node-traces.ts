@@ -7,7 +7,7 @@ import { readLineBatches } from '../../controller/store/trace-files.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { NodeTrace, RoleChange, TraceGap } from '../../system/node-trace.ts';
+import type { CommitPoint, NodeTrace, RoleChange, TraceGap } from '../../system/node-trace.ts';
 import type { TraceObserver } from '../../system/observer.ts';
 
 /**
@@ -53,6 +53,13 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
     addToList(changesByNode, value.node, { time, value });
   }
 
+  const commitsByNode = new Map<string, CommitPoint[]>();
+  for (const { time = 0, value } of eventsOf(operations, 'commit-indexes')) {
+    for (const [node, commitIndex] of Object.entries(value)) {
+      addToList(commitsByNode, node, { time, commitIndex });
+    }
+  }
+
   const traces = new Map<string, NodeTrace>();
   for (const [node, changes] of changesByNode) {
     const roles: RoleChange[] = [];
@@ -68,9 +75,10 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
       }
     }
 
-    const emptyTrace = { lines: 0, malformedLines: 0, truncatedAt: null, boots: [], commits: [], milestones: [] };
+    const commits = commitsByNode.get(node) ?? [];
+    const emptyTrace = { lines: 0, malformedLines: 0, truncatedAt: null, boots: [], milestones: [] };
     if (roles.length > 0) {
-      traces.set(node, { node, ...emptyTrace, roles, gaps, sent: 0, received: 0, dropped: 0 });
+      traces.set(node, { node, ...emptyTrace, roles, commits, gaps, sent: 0, received: 0, dropped: 0 });
     }
   }
   return traces;

@@ -20,6 +20,7 @@ const minOverlapNs = 300e6;
 
 /** A period in which one node considered itself leader. */
 interface Leadership extends TimeRange {
+  readonly node: string;
   /** The node, with its term if that is known. */
   readonly name: string;
 }
@@ -41,7 +42,7 @@ export function findTwoLeaders(input: ReportInput, { endNs }: Timeline): TwoLead
   return overlaps;
 }
 
-function findLeaderships({ traces, test }: ReportInput, endNs: number): Leadership[] {
+export function findLeaderships({ traces, test }: ReportInput, endNs: number): Leadership[] {
   return [...traces].flatMap(([node, trace]) => {
     const offsetNs = ownValue(test.traceOffsetsNs, node);
     if (offsetNs === undefined) {
@@ -53,7 +54,7 @@ function findLeaderships({ traces, test }: ReportInput, endNs: number): Leadersh
     return segments.map(({ term, fromNs, toNs }) => {
       // A node that is down claims nothing.
       const silentFromNs = silences.find((silence) => silence.toNs > fromNs)?.fromNs ?? toNs;
-      return { name: term === null ? node : `${node} (term ${term})`, fromNs, toNs: Math.min(toNs, silentFromNs) };
+      return { node, name: term === null ? node : `${node} (term ${term})`, fromNs, toNs: Math.min(toNs, silentFromNs) };
     });
   });
 }

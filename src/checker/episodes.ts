@@ -1,0 +1,231 @@
+// Tells what a cluster did about each fault, for the terminal and the report. It decides no verdict.
+//
+// An *episode* is one fault, or all faults of a hard case, together with its aftermath. It depends
+// only on the operations from its start on, so a run can tell it from the tail of its history.
+
+import { binarySearch } from '../base/binary-search.ts';
+import { formatDuration, formatElapsed, plural } from '../base/format.ts';
+import { recordOf } from '../base/value-checks.ts';
+import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
+import type { Operation } from '../history/operation.ts';
+import { describeOutcomes } from './figures.ts';
+import { describeEffect, extractFaults } from './health/faults.ts';
+import { extractHardCases } from './health/hard-cases.ts';
+import { isUnsent } from './health/unsent.ts';
+import { isLocal, isNormalResult } from './overview.ts';
+import { type FaultRecord, formatList, type HardCaseRecord } from './verdict.ts';
+
+/** Times are in nanoseconds since the start of the run. */
+export interface Episode {
+  /** The history index of its first operation. */
+  readonly index: number;
+  readonly startNs: number;
+  /** The end of its aftermath, after which nothing changes it. Infinity until it is healed. */
+  readonly endNs: number;
+  /** Such as `isolate the leader n5`. */
+  readonly title: string;
+  /** Such as `n2 elected in 0.4 s; n5 caught up in 0.3 s`. */
+  readonly outcome: string;
+  /** Indices into the history's faults. */
+  readonly faults: readonly number[];
+  /** The time until a leader that it hit was replaced, if a majority was free to do so. */
+  readonly failoverNs: number | null;
+  /** The longest time in which clients waited and no operation succeeded. */
+  readonly stallNs: number;
+}
+
+/** An aftermath ends earlier if the nodes have caught up, or the next episode begins. */
+const maxAftermathNs = 3e9;
+const minToldStallNs = 1e9;
+const never = Number.POSITIVE_INFINITY;
+
+/** The faults of one episode. */
+interface Group {
+  readonly indices: readonly number[];
+  readonly first: FaultRecord;
+  readonly hardCase: HardCaseRecord | undefined;
+  readonly hit: readonly string[];
+  /** When the healing of its last fault began, and when it was complete. */
+  readonly stopNs: number;
+  readonly healedNs: number;
+}
+
+type Reaction = HarnessEvent<'reaction'>;
+
+/** Returns the episodes of a run's history, or of a tail of it, in the order of their start. */
+export function findEpisodes(history: readonly Operation[]): Episode[] {
+  const events = history.filter(({ process }) => process === 'nemesis');
+  // Without an invocation, the remains of earlier faults would be read as those of Jepsen.
+  const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
+  const reactions = eventsOf(events, 'reaction');
+  const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
+  const nextStartNs = (timeNs: number): number =>
+    groups[binarySearch(0, groups.length, (i) => groups[i]!.first.startTime > timeNs)]?.first.startTime ?? never;
+
+  return groups.map((group) => {
+    const { first, healedNs, hardCase } = group;
+    const startNs = first.startTime;
+    const limitNs = Math.min(healedNs + maxAftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
+    const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
+    const during = between(reactions, startNs, endNs);
+
+    // Unless this fault hit the leader, a later one is the more likely cause of an election.
+    const ownUntilNs = hitsLeader(group) ? endNs : nextStartNs(startNs);
+    const elections = between(during, startNs, ownUntilNs).filter(({ value }) => value.kind === 'elected');
+    const electedNs = elections[0]?.time ?? never;
+    const isUndisturbed = electedNs < Math.min(group.stopNs, nextStartNs(startNs));
+    const isFailover = hardCase === undefined && hitsLeader(group) && first.leavesQuorum === true && isUndisturbed;
+
+    const operations = between(history, startNs, endNs);
+    const clients = clientsView(operations);
+    const injection = operations.find(({ index }) => index === first.operations[0]);
+    return {
+      index: first.operations[0] ?? 0,
+      startNs,
+      endNs,
+      title: hardCase?.title ?? titleOf(first, shapeOf(injection)),
+      outcome: describeOutcome(group, elections, during, clients),
+      faults: group.indices,
+      failoverNs: isFailover ? electedNs - startNs : null,
+      stallNs: clients.stallNs,
+    };
+  });
+}
+
+/** The shape of the partition that an operation injects. */
+export function shapeOf(injection: Operation | undefined): unknown {
+  return recordOf(recordOf(injection?.value)['target'])['shape'];
+}
+
+function groupFaults(events: readonly Operation[]): Group[] {
+  const faults = extractFaults(events);
+  const hardCases = extractHardCases(events, faults);
+  const hardCaseOf = new Map(hardCases.flatMap((hardCase) => hardCase.faults.map((index) => [index, hardCase])));
+
+  return faults.flatMap((first, index) => {
+    const hardCase = hardCaseOf.get(index);
+    const indices = hardCase?.faults ?? [index];
+    if (index !== Math.min(...indices)) {
+      return [];
+    }
+    const members = indices.map((member) => faults[member]!);
+    const hit = [...new Set(members.flatMap((fault) => fault.hit ?? []))];
+    const stopNs = Math.max(...members.map(({ stopTime }) => stopTime ?? never));
+    const healedNs = Math.max(...members.map(({ endTime }) => endTime ?? never));
+    return [{ indices, first, hardCase, hit, stopNs, healedNs }];
+  });
+}
+
+function between<Item extends Operation>(items: readonly Item[], fromNs: number, toNs: number): Item[] {
+  const from = binarySearch(0, items.length, (i) => (items[i]!.time ?? 0) >= fromNs);
+  const to = binarySearch(from, items.length, (i) => (items[i]!.time ?? 0) > toNs);
+  return items.slice(from, to);
+}
+
+function hitsLeader({ first: { leader }, hit }: Group): boolean {
+  return typeof leader === 'string' && hit.includes(leader);
+}
+
+/** The time by which the group was healed, and all nodes that it hit had caught up. */
+function caughtUpNs({ hit, healedNs }: Group, afterStop: readonly Reaction[]): number {
+  const timeOf = (node: string) => afterStop.find(({ value }) => value.kind === 'caught-up' && value.node === node);
+  return hit.length === 0 ? never : Math.max(healedNs, ...hit.map((node) => timeOf(node)?.time ?? never));
+}
+
+function titleOf({ nemesis, description, hit = [], leader }: FaultRecord, shape: unknown): string {
+  const [node] = hit;
+  const target = node === leader ? `the leader ${node}` : node;
+  if (hit.length === 1 && (shape === 'isolate-leader' || shape === 'isolate-one')) {
+    return `isolate ${target}`;
+  }
+  if (hit.length === 1 && (nemesis === 'kill' || nemesis === 'pause')) {
+    return `${nemesis} ${target}`;
+  }
+  return nemesis === 'partition' ? description : `${nemesis} ${description}`;
+}
+
+interface ClientsView {
+  readonly counts: { ok: number; fail: number; info: number };
+  readonly stallNs: number;
+}
+
+function clientsView(operations: readonly Operation[]): ClientsView {
+  const counts = { ok: 0, fail: 0, info: 0 };
+  let stallNs = 0;
+  let waitingSinceNs: number | null = null;
+  for (const operation of operations) {
+    const { process, type, time = 0 } = operation;
+    if (process === 'nemesis' || isLocal(operation) || isUnsent(operation)) {
+      continue;
+    }
+    stallNs = Math.max(stallNs, time - (waitingSinceNs ?? time));
+    if (type === 'invoke') {
+      waitingSinceNs ??= time;
+      continue;
+    }
+    counts[type]++;
+    if (type === 'ok' || (type === 'fail' && isNormalResult(operation))) {
+      waitingSinceNs = null;
+    }
+  }
+  return { counts, stallNs };
+}
+
+function describeOutcome(
+  group: Group,
+  elections: readonly Reaction[],
+  during: readonly Reaction[],
+  { counts, stallNs }: ClientsView,
+): string {
+  const { hardCase, first } = group;
+  // A hard case keeps clients waiting on purpose, and has its own account of the elections.
+  if (hardCase !== undefined) {
+    return hardCase.reached ? hardCase.outcome : `not reached: ${hardCase.outcome}`;
+  }
+
+  const reactions = [...describeElections(group, elections), ...describeRepairs(group, during)];
+  const isUnchanged = typeof first.leader === 'string' && during.every(({ value }) => value.kind !== 'elected');
+  const parts = [
+    !first.effective && describeEffect(first),
+    first.effective && isUnchanged && 'no new leader',
+    ...reactions,
+    stallNs >= minToldStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
+    reactions.length === 0 && describeOutcomes(counts),
+  ];
+  return parts.filter((part) => part !== false).join('; ');
+}
+
+function describeElections({ first, stopNs }: Group, [election, ...later]: readonly Reaction[]): string[] {
+  if (election === undefined) {
+    return [];
+  }
+  const { time = 0, value } = election;
+  const when =
+    time > stopNs ? `${formatWait(time - stopNs)} after the heal` : `in ${formatWait(time - first.startTime)}`;
+  const successors = later.length > 1 ? plural(later.length, 'more leader') : later[0]?.value.node;
+  return [`${value.node} elected ${when}${successors === undefined ? '' : `, then ${successors}`}`];
+}
+
+function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reaction[]): string[] {
+  // In a ring or a bridge, any node may have lost its link to the leader.
+  const repairs = during.filter(
+    ({ time = 0, value }) => time >= stopNs && (first.hub !== undefined || hit.includes(value.node)),
+  );
+  const truncations = repairs.filter(({ value }) => value.kind === 'truncation');
+  const catchUps = repairs.filter(({ value }) => value.kind === 'caught-up');
+  const names = (some: readonly Reaction[]) => formatList([...new Set(some.map(({ value }) => value.node))].sort());
+
+  const discarded = truncations.length === 0 ? [] : [`${names(truncations)} discarded entries`];
+  const lastNs = catchUps.at(-1)?.time;
+  if (lastNs === undefined) {
+    return discarded;
+  }
+  const caughtUp = `caught up in ${formatWait(lastNs - stopNs)}`;
+  const isSameNodes = names(catchUps) === names(truncations);
+  return isSameNodes ? [`${discarded[0]}, ${caughtUp}`] : [...discarded, `${names(catchUps)} ${caughtUp}`];
+}
+
+/** Tenths of a second, unless that would be zero. */
+export function formatWait(ns: number): string {
+  return ns < 0.05e9 ? formatDuration(Math.ceil(ns / 1e6) * 1e6) : formatElapsed(ns);
+}

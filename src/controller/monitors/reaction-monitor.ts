@@ -1,0 +1,90 @@
+// Records how the nodes react to faults, so that `checker/episodes.ts` can tell it from the history
+// alone. No verdict depends on these events.
+
+import type { Clock } from '../../base/ports/clock.ts';
+import type { ReportedStatus } from '../../cluster/status.ts';
+import { type EventValue, recordEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
+import type { TriggerStep } from '../../system/observer.ts';
+
+/** The least time between two `commit-indexes` events. */
+const sampleIntervalNs = 0.5e9;
+
+/**
+ * Turns the nodes' statuses, or the steps of simulated nodes, into `reaction` events.
+ *
+ * Under load, every follower trails its leader a little. So time is divided into windows, and a
+ * node counts as behind only if, at the end of one, it lacks what was committed at its beginning.
+ */
+export class ReactionMonitor {
+  readonly #clock: Pick<Clock, 'nowNs'>;
+  readonly #record: RecordOperation;
+  readonly #windowNs: number;
+  readonly #statuses = new Map<string, ReportedStatus>();
+  readonly #commitIndexes = new Map<string, number>();
+  readonly #behind = new Set<string>();
+  #window = { startNs: 0, commitIndex: 0 };
+  #sample = { timeNs: Number.NEGATIVE_INFINITY, key: '' };
+
+  /** `windowMs` must be longer than the usual time between two reports of a node. */
+  constructor(clock: Pick<Clock, 'nowNs'>, record: RecordOperation, windowMs: number) {
+    this.#clock = clock;
+    this.#record = record;
+    this.#windowNs = windowMs * 1e6;
+  }
+
+  observeStep({ kind, node, commitIndex }: TriggerStep): void {
+    if (kind === 'elected' || kind === 'truncation') {
+      this.#react(node, kind);
+    }
+    if (commitIndex !== undefined) {
+      this.#observeCommit(node, commitIndex);
+    }
+  }
+
+  observeStatus(status: ReportedStatus): void {
+    const { node, isLeader, term, commitIndex } = status;
+    const before = this.#statuses.get(node) ?? status;
+    this.#statuses.set(node, status);
+    if (isLeader && (!before.isLeader || term !== before.term)) {
+      this.#react(node, 'elected');
+    }
+
+    // The user's `status` may return anything, and a malformed event would void the verdict.
+    if (commitIndex !== undefined && Number.isFinite(commitIndex)) {
+      this.#observeCommit(node, commitIndex);
+      this.#sampleCommits();
+    }
+  }
+
+  #observeCommit(node: string, commitIndex: number): void {
+    this.#commitIndexes.set(node, commitIndex);
+    if (commitIndex >= this.#window.commitIndex && this.#behind.delete(node)) {
+      this.#react(node, 'caught-up');
+    }
+
+    const nowNs = this.#clock.nowNs();
+    if (nowNs - this.#window.startNs < this.#windowNs) {
+      return;
+    }
+    for (const [other, index] of this.#commitIndexes) {
+      if (index < this.#window.commitIndex) {
+        this.#behind.add(other);
+      }
+    }
+    this.#window = { startNs: nowNs, commitIndex: Math.max(...this.#commitIndexes.values()) };
+  }
+
+  #sampleCommits(): void {
+    const timeNs = this.#clock.nowNs();
+    const key = [...this.#commitIndexes.values()].join();
+    if (timeNs - this.#sample.timeNs >= sampleIntervalNs && key !== this.#sample.key) {
+      this.#sample = { timeNs, key };
+      recordEvent(this.#record, 'commit-indexes', Object.fromEntries(this.#commitIndexes));
+    }
+  }
+
+  #react(node: string, kind: EventValue<'reaction'>['kind']): void {
+    recordEvent(this.#record, 'reaction', { node, kind }, { node });
+  }
+}

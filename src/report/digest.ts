@@ -1,0 +1,189 @@
+// The few lines with which both the terminal and the report sum up a run. `results.json` has the
+// full reason of every check.
+
+import { shellQuote } from '../base/escape.ts';
+import { formatCount, plural } from '../base/format.ts';
+import { recordOf } from '../base/value-checks.ts';
+import { type Episode, findEpisodes, formatWait, shapeOf } from '../checker/episodes.ts';
+import { missedTargets } from '../checker/health/fault-coverage.ts';
+import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
+import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
+import { eventsOf, isEventEnd } from '../history/events.ts';
+import type { Operation } from '../history/operation.ts';
+import { nodeNemesisKinds } from '../nemesis/spec.ts';
+import type { RunData } from './input.ts';
+
+/** A run in a few lines, for people. The wording may change. */
+export interface RunDigest {
+  /** Such as `14 partitions of 6 shapes, 11 elections, slowest failover 0.7 s`. */
+  readonly activity: string;
+  /** A line for each guarantee. The health checks that passed share the last one. */
+  readonly checks: readonly {
+    readonly outcome: boolean | 'unknown' | 'untested';
+    readonly name: string;
+    readonly text: string;
+  }[];
+  /** The run's warnings, except those about nodes that no fault hit. */
+  readonly warnings: readonly string[];
+  /** The situations and kinds of faults that the run left out, in a few words each. */
+  readonly notTested: readonly string[];
+  /** A command that tests more. */
+  readonly nextCommand: string;
+}
+
+type CheckLine = RunDigest['checks'][number];
+
+export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisodes(run.operations)): RunDigest {
+  const { test, results, operations } = run;
+  const missed = missedTargets(machinesOf(test.options), results.faults, operations);
+  const kinds = untestedFaults(test.options, results);
+  return {
+    activity: describeActivity(run, episodes),
+    checks: checkLines(run),
+    warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
+    // A script has few faults by design.
+    notTested: test.options.script === null ? [...untestedSituations(results, missed), ...kinds] : [],
+    nextCommand: nextCommand(test.options, kinds),
+  };
+}
+
+function describeActivity({ results: { faults, hardCases = [] }, operations }: RunData, episodes: readonly Episode[]) {
+  const reached = hardCases.filter((hardCase) => hardCase.reached).length;
+  const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
+  const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
+  const parts = [
+    describeFaults(faults, operations),
+    reached > 0 && plural(reached, 'hard case'),
+    elections > 0 && plural(elections, 'election'),
+    failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
+  ];
+  return parts.filter((part) => part !== false).join(', ');
+}
+
+function describeFaults(faults: Results['faults'], operations: readonly Operation[]): string {
+  const [kind, ...others] = new Set(faults.map(({ nemesis }) => nemesis));
+  if (kind === undefined) {
+    return 'no faults';
+  }
+  const idle = faults.filter(({ effective }) => !effective).length;
+  const note = idle === 0 ? '' : ` (${formatCount(idle)} with no effect seen)`;
+  if (others.length > 0) {
+    return `${plural(faults.length, 'fault')} of ${others.length + 1} kinds${note}`;
+  }
+  if (kind !== 'partition') {
+    return plural(faults.length, `${kind} fault`) + note;
+  }
+  const shapes = new Set(faults.map((fault) => shapeOf(operations[fault.operations[0] ?? -1])));
+  return `${plural(faults.length, kind)}${shapes.size > 1 ? ` of ${shapes.size} shapes` : ''}${note}`;
+}
+
+/** The checks of a run's health, with their words in the shared line. Some go without saying. */
+const healthChecks: ReadonlyMap<string, string | null> = new Map([
+  ['protocol', 'Raft invariants'],
+  ['crashes', 'crashes'],
+  ['progress', 'progress'],
+  ['recovery', 'recovery'],
+  ['logs', 'logs'],
+  ['drivers', 'drivers'],
+  ['faults', null],
+  ['guards', null],
+]);
+
+function checkLines({ results, operations }: RunData): CheckLine[] {
+  const lines: CheckLine[] = [];
+  const passed: string[] = [];
+  for (const [name, check] of Object.entries(results.checkers)) {
+    const outcome = checkOutcome(check);
+    const word = healthChecks.get(name);
+    if (outcome === true && word !== undefined) {
+      passed.push(...(word === null ? [] : [word]));
+    } else if (outcome === true && name === 'total-order' && check.stats?.['endReads'] !== undefined) {
+      lines.push(...totalOrderLines(check, operations));
+    } else {
+      lines.push({ outcome, name, text: check.reason });
+    }
+  }
+  const health = { outcome: true, name: 'health', text: `checked: ${passed.join(', ')}` };
+  return passed.length === 0 ? lines : [...lines, health];
+}
+
+/** One checker proves three guarantees. */
+function totalOrderLines({ stats = {} }: CheckerResult, operations: readonly Operation[]): CheckLine[] {
+  const nodes = plural(Number(stats['nodes']), 'node');
+  const messages = plural(Number(stats['acknowledged']), 'acknowledged message');
+  const reads = Number(stats['endReads']);
+  const deposed = countDeposedReads(operations);
+  const note = deposed === 0 ? '' : `; ${plural(deposed, 'attempt')} at a deposed leader`;
+  return [
+    { outcome: true, name: 'total-order', text: `${messages}, in one order on ${nodes}` },
+    reads === 0
+      ? { outcome: 'untested', name: 'linearizability', text: 'no linearizable read was made' }
+      : { outcome: true, name: 'linearizability', text: `${plural(reads, 'read')}, none stale${note}` },
+    { outcome: true, name: 'convergence', text: 'every node delivered all of the messages' },
+  ];
+}
+
+/** Counts the reads sent to a leader that a fault still held after its successor was elected. */
+function countDeposedReads(operations: readonly Operation[]): number {
+  const heldLeaders = new Map<unknown, { readonly node: unknown; isDeposed: boolean }>();
+  let count = 0;
+  for (const operation of operations) {
+    const { type, f, node } = operation;
+    const { fault, leader, hit } = recordOf(operation.value);
+    if (f.startsWith('start-') && Array.isArray(hit) && hit.includes(leader)) {
+      heldLeaders.set(fault, { node: leader, isDeposed: false });
+    } else if (f.startsWith('stop-')) {
+      heldLeaders.delete(fault);
+    } else if (isEventEnd(operation, 'reaction') && operation.value.kind === 'elected') {
+      for (const held of heldLeaders.values()) {
+        held.isDeposed = held.node !== operation.value.node;
+      }
+    } else if (type === 'invoke' && f === 'read-end') {
+      count += Number([...heldLeaders.values()].some((held) => held.isDeposed && held.node === node));
+    }
+  }
+  return count;
+}
+
+/** The names of the hard cases that were played, but never reached. */
+export function unreachedCases({ hardCases = [] }: Results): string[] {
+  const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
+  return [...new Set(hardCases.map(({ name }) => name))].filter((name) => !reached.has(name));
+}
+
+function untestedSituations(results: Results, missed: readonly string[]): string[] {
+  // Each of `notTried` is a subject, followed by remarks and advice.
+  const subjects = (results.notTried ?? []).map((line) => line.replace(/(:|,| \().*/, ''));
+  return [...unreachedCases(results), ...subjects, ...(missed.length > 0 ? ['each fault on every node'] : [])];
+}
+
+/** These faults only apply to systems with a leader. */
+const leaderFaults: readonly string[] = ['membership', 'transfer'];
+
+/** The kinds of faults that apply to the system, and were not injected. */
+export function untestedFaults({ nemeses }: RunSpec, { faults }: Results): readonly string[] {
+  const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
+  // A kind that was requested but never injected already has a warning.
+  const tried = new Set([...nemeses.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
+  return nodeNemesisKinds
+    .map(({ name }) => name)
+    .filter((name) => !tried.has(name) && (hasLeader || !leaderFaults.includes(name)));
+}
+
+/** The default faults come first, and then more seeds, which never exceed what a system survives. */
+function nextCommand({ system, backend, scenario }: RunSpec, untestedKinds: readonly string[]): string {
+  const parts = [
+    'raft-chaos run',
+    system.module !== null && `--system ${shellQuote(system.module)}`,
+    backend === 'sim' && '--backend sim',
+    (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 5}`,
+  ];
+  return parts.filter((part) => part !== false).join(' ');
+}
+
+const maxNamedGaps = 4;
+
+/** Names the first few gaps, and the command. */
+export function describeNotTested({ notTested, nextCommand }: Pick<RunDigest, 'notTested' | 'nextCommand'>): string {
+  return `${formatList(abbreviate(notTested, maxNamedGaps, String))}; try \`${nextCommand}\``;
+}

@@ -1,0 +1,64 @@
+import { plural } from '../../base/format.ts';
+import type { Episode } from '../../checker/episodes.ts';
+import { type Content, type Html, html, scriptJson } from '../html.ts';
+import type { ReportInput } from '../input.ts';
+import { hasRoles, nodeLanes, traceNotes } from '../timeline/lanes.ts';
+import { networkData } from '../timeline/network-data.ts';
+import { momentLink, type Timeline } from '../timeline/timeline.ts';
+import { findTwoLeaders } from '../timeline/two-leaders.ts';
+
+/**
+ * Renders the picture of a run: a lane for each node, and a graph of the links at the time cursor.
+ * Most services have no roles, and their lanes show only the faults.
+ */
+export function nodesSection(input: ReportInput, timeline: Timeline, episodes: readonly Episode[]): Content {
+  const notes = traceNotes(input).map((note) => html`<p class="note">${note}</p>`);
+  const [first] = timeline.bands;
+  if (!hasRoles(input) && first === undefined) {
+    return notes;
+  }
+
+  const overlaps = findTwoLeaders(input, timeline).map(
+    ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
+  );
+  const summary = `Two leaders at once, ${plural(overlaps.length, 'time')}`;
+  const twoLeaders =
+    overlaps.length > 0 && html`<details class="cited"><summary>${summary}</summary><ul>${overlaps}</ul></details>`;
+  // A valid run has no moment of failure, so it opens at its first fault.
+  const moment =
+    input.results.valid === true && first !== undefined && html` data-moment="${momentLink(first.fromNs)}"`;
+
+  const lanes = nodeLanes(input, timeline);
+  return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes}<div id="network"></div>
+<div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div>${hatchPattern}
+<script type="application/json" id="network-data">${scriptJson(networkData(input, timeline, episodes))}</script></section>`;
+}
+
+/** The hatch pattern for periods in which a node was silent. */
+const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse">
+<rect width="6" height="6"/><path d="M-1,7 L7,-1 M-1,1 L1,-1 M5,7 L7,5"/></pattern></defs></svg>`;
+
+/** The keys are the CSS classes that draw the symbols. */
+const symbolLabels = {
+  'role leader': 'leader, with its term',
+  'role candidate': 'candidate',
+  'role pre-candidate': 'pre-candidate',
+  'role follower': 'follower',
+  'role mixed': 'many changes',
+  silent: 'unresponsive',
+  commit: 'commit index',
+  'mark snapshot': 'snapshot',
+  'mark installed': 'snapshot installed',
+  'mark members': 'membership change',
+};
+
+/** Explains only the symbols that the lanes have. */
+function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Html): Html {
+  // A status does not tell a follower from a candidate.
+  const isTraced = [...traces.values()].some(({ lines }) => lines > 0);
+  const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role leader': 'leader', 'role follower': 'not leader' };
+  const symbols = Object.entries(labels).filter(([classes]) => lanes.text.includes(`class="${classes}"`));
+  const kinds = new Map(bands.map(({ fault, colour }) => [fault.nemesis, [`hit c${colour}`, fault.nemesis] as const]));
+  const items = [...symbols, ...kinds.values()].map(([classes, label]) => html`<li class="${classes}">${label}</li>`);
+  return html`<ul class="legend static">${items}</ul>`;
+}

@@ -1,0 +1,33 @@
+import { asSentence } from '../../checker/verdict.ts';
+import { describeNotTested, type RunDigest } from '../digest.ts';
+import { type Content, type Html, html } from '../html.ts';
+import type { ReportInput } from '../input.ts';
+import { momentLink } from '../timeline/timeline.ts';
+import { describeCause } from './anomalies-section.ts';
+import { checkLine } from './checks-section.ts';
+import { verdictClass } from './header-section.ts';
+
+/** The top of a report without findings: what a valid verdict rests on, or why there is none. */
+export function summarySection({ results, explanations }: ReportInput, digest: RunDigest): Html {
+  const isValid = results.valid === true;
+  const shown = digest.checks.filter(({ outcome }) => isValid || outcome === results.valid);
+  const lines = shown.map(({ outcome, name, text }) => checkLine(outcome, name, text));
+  const headline = isValid ? asSentence(digest.activity).slice(0, -1) : 'No verdict';
+
+  const cause = explanations[0]?.cause ?? null;
+  const moment = cause !== null && html` data-moment="${momentLink(cause.timeNs)}"`;
+  const causeLine = cause !== null && html`<dt>Cause</dt><dd class="cause">${describeCause(cause)}</dd>`;
+  return html`<section id="summary" class="${verdictClass(results.valid)}" aria-label="Summary"${moment}><h2>${headline}</h2>
+<dl class="lines">${causeLine}${lines}${isValid && limits(digest)}</dl></section>`;
+}
+
+function limits(digest: RunDigest): Content {
+  const [warning, ...others] = digest.warnings;
+  const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
+  const [gaps = '', command = ''] = describeNotTested(digest).split('`');
+  return [
+    warning !== undefined && html`<dt class="note">warning</dt><dd>${warning}${more}</dd>`,
+    digest.notTested.length > 0 &&
+      html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}<code>${command}</code></dd>`,
+  ];
+}

@@ -1,0 +1,40 @@
+import type { Episode } from '../../checker/episodes.ts';
+import { recordedConnections } from '../../checker/health/fault-coverage.ts';
+import { machinesOf } from '../../controller/spec/run-spec.ts';
+import { stoppingFaults } from '../explanation/explanation-builder.ts';
+import type { ReportInput } from '../input.ts';
+import type { NetworkData } from '../page-data.ts';
+import { faultReach } from './fault-reach.ts';
+import type { Timeline } from './timeline.ts';
+import { findLeaderships } from './two-leaders.ts';
+
+/** Collects what browser/report/network.ts needs to draw the cluster at any moment. */
+export function networkData(input: ReportInput, { bands, endNs }: Timeline, episodes: readonly Episode[]): NetworkData {
+  const period = (fromNs: number, toNs: number) => ({ from: fromNs / 1e9, to: Math.min(toNs, endNs) / 1e9 });
+  return {
+    nodes: machinesOf(input.test.options),
+    links: usedLinks(input),
+    leaders: findLeaderships(input, endNs).map(({ node, fromNs, toNs }) => ({ node, ...period(fromNs, toNs) })),
+    episodes: episodes.map(({ title, outcome, startNs, endNs: toNs }) => ({
+      title,
+      outcome,
+      ...period(startNs, toNs),
+    })),
+    faults: bands.map(({ fault, fromNs, toNs }) => {
+      const { cut, degraded } = faultReach(fault, input.operations);
+      const stopped = [...stoppingFaults, 'pause'].includes(fault.nemesis) ? (fault.hit ?? []) : [];
+      return { ...period(fromNs, toNs), cut: cut.map(({ from, to }) => `${from} ${to}`), degraded, stopped };
+    }),
+  };
+}
+
+/** All pairs of machines, except the nodes of a service that talk only to their dependencies. */
+function usedLinks({ test: { options }, operations }: ReportInput): NetworkData['links'] {
+  const arePeers = (a: string, b: string): boolean => options.nodes.includes(a) && options.nodes.includes(b);
+  const hasPeerLinks =
+    options.system.dependencies.length === 0 ||
+    recordedConnections(operations).some(({ from, to }) => arePeers(from, to));
+  const machines = machinesOf(options);
+  const pairs = machines.flatMap((a, index) => machines.slice(index + 1).map((b) => [a, b] as const));
+  return pairs.filter(([a, b]) => hasPeerLinks || !arePeers(a, b));
+}
