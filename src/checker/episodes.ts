@@ -1,4 +1,4 @@
-// Tells what a cluster did about each fault, for the terminal and the report. It decides no verdict.
+// Tells what a cluster did about each fault, for the terminal and the report.
 //
 // An *episode* is one fault, or all faults of a hard case, together with its aftermath. It depends
 // only on the operations from its start on, so a run can tell it from the tail of its history.
@@ -190,7 +190,7 @@ function describeOutcome(
     first.effective && isUnchanged && 'no new leader',
     ...reactions,
     stallNs >= minToldStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
-    reactions.length === 0 && describeOutcomes(counts),
+    reactions.length === 0 && stallNs < minToldStallNs && describeOutcomes(counts),
   ];
   return parts.filter((part) => part !== false).join('; ');
 }
@@ -220,9 +220,11 @@ function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reactio
   if (lastNs === undefined) {
     return discarded;
   }
-  const caughtUp = `caught up in ${formatWait(lastNs - stopNs)}`;
-  const isSameNodes = names(catchUps) === names(truncations);
-  return isSameNodes ? [`${discarded[0]}, ${caughtUp}`] : [...discarded, `${names(catchUps)} ${caughtUp}`];
+  const wait = formatWait(lastNs - stopNs);
+  if (names(catchUps) === names(truncations)) {
+    return [`log of ${names(catchUps)} repaired in ${wait}`];
+  }
+  return [...discarded, `${names(catchUps)} caught up in ${wait}`];
 }
 
 /** Tenths of a second, unless that would be zero. */

@@ -54,7 +54,7 @@ export function headlineOf({ valid, findings, checkers, summary }: Results): str
   return passed === all.length ? `All ${text}` : `${text}, ${all.length - passed} tested nothing`;
 }
 
-/** Prints what follows the headline of a checked history: the findings, all checks, the figures. */
+/** Prints what follows the headline of a checked history: findings, all checks and figures. */
 export function printResults(terminal: Terminal, results: Results): void {
   printFindings(terminal, results);
   terminal.print('');
@@ -128,7 +128,11 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
   return notes;
 }
 
-function describeFinding({ anomalies, faults }: Results, finding: Finding, cause: string | undefined): Note[] {
+function describeFinding(
+  { anomalies, faults, hardCases = [] }: Results,
+  finding: Finding,
+  cause: string | undefined,
+): Note[] {
   const notes: Note[] = [];
   const [exampleIndex] = finding.anomalies;
   const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
@@ -142,11 +146,16 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
     notes.push(['violation', violation.sentence]);
   }
 
-  const active = abbreviate(
-    finding.faults.flatMap((index) => faults[index] ?? []),
-    maxListed,
-    describeFault,
-  );
+  // The faults of a hard case go by its title, as they did while the run was in progress.
+  const names = finding.faults.flatMap((index) => {
+    const hardCase = hardCases.find((candidate) => candidate.faults.includes(index));
+    const fault = faults[hardCase?.faults[0] ?? index];
+    if (fault === undefined) {
+      return [];
+    }
+    return hardCase === undefined ? describeFault(fault) : `${hardCase.title} at ${formatElapsed(fault.startTime)}`;
+  });
+  const active = abbreviate([...new Set(names)], maxListed, String);
   if (active.length > 0 && finding.precedesFaults) {
     active.push('also seen without a fault');
   }

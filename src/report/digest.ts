@@ -95,7 +95,12 @@ function checkLines({ results, operations }: RunData): CheckLine[] {
   for (const [name, check] of Object.entries(results.checkers)) {
     const outcome = checkOutcome(check);
     const word = healthChecks.get(name);
-    if (outcome === true && word !== undefined) {
+    // The line on what was not tested says so.
+    if (outcome === 'untested' && name === 'progress') {
+      continue;
+    }
+    const hasCaveat = check.reason.includes(', but ');
+    if (outcome === true && word !== undefined && !hasCaveat) {
       passed.push(...(word === null ? [] : [word]));
     } else if (outcome === true && name === 'total-order' && check.stats?.['endReads'] !== undefined) {
       lines.push(...totalOrderLines(check, operations));
@@ -116,9 +121,9 @@ function totalOrderLines({ stats = {} }: CheckerResult, operations: readonly Ope
   const note = deposed === 0 ? '' : `; ${plural(deposed, 'attempt')} at a deposed leader`;
   return [
     { outcome: true, name: 'total-order', text: `${messages}, in one order on ${nodes}` },
-    reads === 0
-      ? { outcome: 'untested', name: 'linearizability', text: 'no linearizable read was made' }
-      : { outcome: true, name: 'linearizability', text: `${plural(reads, 'read')}, none stale${note}` },
+    ...(reads === 0
+      ? []
+      : [{ outcome: true, name: 'linearizability', text: `${plural(reads, 'read')}, none stale${note}` }]),
     { outcome: true, name: 'convergence', text: 'every node delivered all of the messages' },
   ];
 }
@@ -154,23 +159,31 @@ export function unreachedCases({ hardCases = [] }: Results): string[] {
 function untestedSituations(results: Results, missed: readonly string[]): string[] {
   // Each of `notTried` is a subject, followed by remarks and advice.
   const subjects = (results.notTried ?? []).map((line) => line.replace(/(:|,| \().*/, ''));
-  return [...unreachedCases(results), ...subjects, ...(missed.length > 0 ? ['each fault on every node'] : [])];
+  const { progress, 'total-order': totalOrder } = results.checkers;
+  return [
+    ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
+    ...unreachedCases(results),
+    ...subjects,
+    ...(progress?.untested === true ? ['availability'] : []),
+    ...(missed.length > 0 ? ['each fault on every node'] : []),
+  ];
 }
 
 /** These faults only apply to systems with a leader. */
 const leaderFaults: readonly string[] = ['membership', 'transfer'];
 
 /** The kinds of faults that apply to the system, and were not injected. */
-export function untestedFaults({ nemeses }: RunSpec, { faults }: Results): readonly string[] {
+export function untestedFaults(spec: RunSpec, { faults }: Results): readonly string[] {
   const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
   // A kind that was requested but never injected already has a warning.
-  const tried = new Set([...nemeses.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
+  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
   return nodeNemesisKinds
     .map(({ name }) => name)
+    .filter((name) => name !== 'partition' || machinesOf(spec).length > 1)
     .filter((name) => !tried.has(name) && (hasLeader || !leaderFaults.includes(name)));
 }
 
-/** The default faults come first, and then more seeds, which never exceed what a system survives. */
+/** Suggests the default faults, or else more seeds. Neither exceeds what a system survives. */
 function nextCommand({ system, backend, scenario }: RunSpec, untestedKinds: readonly string[]): string {
   const parts = [
     'raft-chaos run',

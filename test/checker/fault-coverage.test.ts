@@ -73,3 +73,11 @@ it('names the links that no fault can cut, once for all nodes', () => {
   expect(coverageWarnings(['kill'], nodes, faults, history)).toMatchSnapshot();
   expect(coverageWarnings([], nodes, [], history)).toEqual([]);
 });
+
+it('counts every node that lost a link in a ring or a bridge as cut off', () => {
+  const five = ['n1', 'n2', 'n3', 'n4', 'n5'];
+  const base = { nemesis: 'partition', description: '', startTime: 0, effective: true, evidence: [], operations: [] };
+  const warnings = (hit: string[]) => coverageWarnings(['partition'], five, [{ ...base, hub: 'n1', hit }], []);
+  expect(warnings(['n3', 'n5'])).toEqual([]);
+  expect(warnings([])).toEqual(['n1 was never cut off']);
+});

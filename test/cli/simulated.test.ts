@@ -29,7 +29,7 @@ describe('raft-chaos run without an engine', () => {
       const { status, stdout, stderr } = await run(args, noEngine);
       expect(stderr).toContain('falling back to the simulator: cannot connect to the Docker engine');
       expect(stdout).toMatch(/^VALID/);
-      expect(stdout).toMatch(/history: +sha256 [0-9a-f]{64}/);
+      expect(stderr).toContain('simulated nodes');
       expect(status).toBe(0);
       const latest = join(runs, 'latest');
       for (const file of ['test.json', 'history.jsonl', 'results.json', 'report.html', 'junit.xml', 'summary.md']) {

@@ -19,24 +19,44 @@ it('wraps at spaces, but not within a path, a command or a quantity', () => {
   ]);
 });
 
-it('prints each finding and check once, the figures, and last the report', async () => {
+it('prints each finding and failed check once, the figures, and last the report', async () => {
   await withDirectory(async (runs) => {
     const { stdout } = await cli(`${lostAck} ${partition} --runs-dir ${runs}`, { COLUMNS: '70' });
     const { findings, checkers, stats }: CheckedRun = JSON.parse(
       readFileSync(join(runs, 'latest/results.json'), 'utf8'),
     );
     const text = stdout.replaceAll(/\s+/g, ' ');
-    expect(text).toMatch(/^INVALID .* example: lost: .* cause: .* faults: partition .* latency: p50 /);
+    expect(text).toMatch(/^INVALID .* cause: .* example: lost: .* faults: .* ✓ health /);
     for (const { title } of findings) {
       expect(text.split(title)).toHaveLength(2);
     }
-    const marks = { true: '✓', false: '✗', unknown: '?' };
     for (const [name, { valid }] of Object.entries(checkers)) {
-      expect(stdout).toContain(`\n  ${marks[`${valid}`]} ${name} `);
+      expect(stdout.includes(`\n  ✗ ${name} `)).toBe(valid === false);
     }
+    expect(stdout.match(/✓/g)).toHaveLength(1);
     expect(text).toContain(`operations: ${stats.operations} (${stats.ok} ok, ${stats.fail} failed,`);
     expect(widerThan(70, stdout)).toEqual([]);
     expect(stdout).toMatch(/\n {2}reproduce: +raft-chaos run .* --rate 30\n {2}report: +\S+report\.html\n$/);
+  });
+});
+
+it('tells each fault in the words of the report, and then gives a short verdict', async () => {
+  await withDirectory(async (runs) => {
+    const nemesis = 'partition:shape=isolate-leader:every=3:for=1.5';
+    const args = `run --backend sim --seed 1 --nemesis ${nemesis} --time-limit 7 --rate 30 --runs-dir ${runs}`;
+    const { stdout, stderr } = await cli(args, { COLUMNS: '200' });
+    const { faults }: CheckedRun = JSON.parse(readFileSync(join(runs, 'latest/results.json'), 'utf8'));
+    const report = readFileSync(join(runs, 'latest/report.html'), 'utf8');
+
+    const lines = [...stderr.matchAll(/^ +[\d.]+ s {2}isolate the leader (n\d) +(.*)$/gm)];
+    expect(lines.map(([, node]) => node)).toEqual(faults.map(({ leader }) => leader));
+    expect(lines[0]?.[2]).toMatch(new RegExp(`^${faults[1]?.leader} elected in .*${faults[0]?.leader}`));
+    for (const [, , outcome] of lines) {
+      expect(report).toContain(`>${outcome}</td>`);
+    }
+    expect(stdout).toMatch(new RegExp(`^VALID +${faults.length} partitions, \\d elections, slowest failover`));
+    expect(stdout.match(/not tested.*/g)).toEqual([expect.stringContaining('`raft-chaos run')]);
+    expect(linesOf(stdout).length).toBeLessThanOrEqual(10);
   });
 });
 

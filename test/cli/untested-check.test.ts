@@ -9,11 +9,10 @@ it('a check that tested nothing is neither ticked nor counted as passed', () =>
     const { stdout } = await runInProcess([...args.split(' '), '--runs-dir', directory]);
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });
     const read = (name: string) => readFileSync(join(directory, files.find((f) => f.endsWith(name)) ?? name), 'utf8');
-    expect(stdout).toMatch(new RegExp(`^VALID +${stdout.match(/✓/g)?.length} checks passed, 1 tested nothing`));
-    expect(stdout).toMatch(/– progress +availability was not tested/);
-    expect(stdout).toMatch(/✓ guards +enough operations succeeded for a meaningful verdict/);
+    expect(stdout).toMatch(/✓ health +checked: crashes, recovery\n/);
+    expect(stdout).toMatch(/not tested: .*availability/);
     expect(read('summary.md')).toContain('– **progress**');
-    expect(read('summary.md')).toContain('### Not tried');
+    expect(read('summary.md')).toContain('### Not tested');
     expect(read('report.html')).toContain('aria-label="untested">–</span> progress');
   }));
 
@@ -23,6 +22,5 @@ it('the report lists a fault that was not tried only once', () =>
     await runInProcess([...args.split(' '), '--runs-dir', directory]);
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });
     const report = readFileSync(join(directory, files.find((file) => file.endsWith('report.html')) ?? ''), 'utf8');
-    expect(report).toContain('power cut: --nemesis power');
-    expect(/>(partition, [a-z, ]+) faults</.exec(report)?.[1]).not.toMatch(/power/);
+    expect(/<h3>Not tested.*?<\/ul>/s.exec(report)?.[0].match(/power/g)).toHaveLength(1);
   }));

@@ -14,10 +14,10 @@ it.runIf(Number.parseInt(process.versions.node, 10) >= 22).each(['vendure', 'str
       if (!existsSync(join(cwd, 'node_modules'))) {
         execFileSync('npm', install, { cwd });
       }
-      const flags = '--backend sim --seed 1 --rate 10 --time-limit 15'.split(' ');
+      const flags = '--backend sim --seed 1 --rate 10 --time-limit 15 --json'.split(' ');
       const simulate = () => run(['run', '--system', join(cwd, '../system.ts'), '--runs-dir', runs, ...flags]);
       const { status, stdout, stderr } = await simulate();
       expect(status, stdout + stderr).toBe(0);
-      expect((await simulate()).stdout).toContain(/sha256 \w{64}/.exec(stdout)?.[0]);
+      expect((await simulate()).stdout).toContain(JSON.parse(stdout).historySha256);
     }),
 );

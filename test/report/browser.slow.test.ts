@@ -10,7 +10,7 @@ import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import { renderNightlyJunit } from '../../src/nightly/report/junit.ts';
 import { renderNightlyReport } from '../../src/nightly/report/page.ts';
 import { renderHistoryReport } from '../../src/report/history-page.ts';
-import type { ImportedHistory } from '../../src/report/input.ts';
+import type { ImportedHistory, RunData } from '../../src/report/input.ts';
 import { renderJunit } from '../../src/report/junit.ts';
 import { renderReport } from '../../src/report/page.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
@@ -28,6 +28,7 @@ const PAGES = {
   valid: renderReport(reportInput(validRun(), { traces: new Map() })),
   large: renderReport(reportInput(lostRun(1000))),
   hostile: renderReport(reportInput(hostileRun(HOSTILE))),
+  oneWay: renderReport(reportInput(oneWayRun())),
   stale: renderHistoryReport(staleHistory()),
   empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
   nightly: renderNightlyReport(failingNightly(), pastNightlyRuns(), 'nightly-runs/1'),
@@ -37,6 +38,22 @@ const PAGES = {
     'nightly-runs/1',
   ),
 };
+
+/** From 1 s to 2 s, n1 cannot send to n2. */
+function oneWayRun(): RunData {
+  const run = validRun();
+  const target = { shape: 'one-way', groups: [['n1'], ['n2']] };
+  const injection = {
+    index: 0,
+    time: 0,
+    type: 'invoke',
+    process: 'nemesis',
+    f: 'start-partition',
+    value: { target },
+  } as const;
+  const fault = { ...run.results.faults[0]!, nemesis: 'partition', startTime: 1e9, endTime: 2e9, operations: [0] };
+  return { ...run, operations: run.operations.with(0, injection), results: { ...run.results, faults: [fault] } };
+}
 
 /** One of fifty clients reads a value that was replaced long before. */
 function staleHistory(): ImportedHistory {
@@ -112,13 +129,13 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     expect(await page.locator('body').textContent()).toContain('<img src=x onerror=');
   });
 
-  it('aligns the lanes with the charts', async () => {
+  it('aligns the timeline with the charts', async () => {
     for (const width of [1280, 390]) {
       const { page } = await open('invalid', width);
       const [left, right] = (await page.evaluate(`(() => {
         const { left, right } = raftChaos.charts.latency.chartArea;
         const canvas = document.getElementById('latency').getBoundingClientRect();
-        const lane = document.querySelector('.lanes .lane svg.plot').getBoundingClientRect();
+        const lane = document.querySelector('#overview .lane svg.plot').getBoundingClientRect();
         return [canvas.left + left - lane.left, canvas.left + right - lane.right];
       })()`)) as [number, number];
       expect(Math.abs(left)).toBeLessThan(1.5);
@@ -150,14 +167,11 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
 
     afterEach(() => expect(errors).toEqual([]));
 
-    it('is on the first screen with the finding, its cause and its fault, and stays in view', async () => {
-      await page.setViewportSize({ width, height: 720 });
-      const { y: timelineY } = await boxOf(page, '#timeline');
-      for (const selector of ['.finding h2', '.cause', '.finding .swatch']) {
-        const { y, height } = await boxOf(page, selector);
-        expect(y + height, selector).toBeLessThan(timelineY);
+    it('is on the first screen with the cause, the fault and the lanes, and stays in view', async () => {
+      await page.setViewportSize({ width, height: width < 640 ? 844 : 720 });
+      for (const selector of ['.finding h2', '.cause', '.finding .swatch', '#lanes']) {
+        expect(await isOnScreen(selector), selector).toBe(true);
       }
-      expect(await isOnScreen('#timeline')).toBe(true);
       await page.click('#sections >> text=Reproduce');
       expect(await isOnScreen('#timeline')).toBe(true);
       expect(await isOnScreen('#command')).toBe(true);
@@ -188,6 +202,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     });
 
     it('follows clicks on the timeline: on an anomaly, a fault, and a moment', async () => {
+      await page.locator('#timeline').scrollIntoViewIfNeeded();
       const tick = await boxOf(page, 'path.ticks');
       await page.mouse.click(tick.x - 3, tick.y + 8);
       await expect.poll(selection).toMatchObject({ item: 'A1' });
@@ -240,6 +255,15 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       expect(await shownRange()).toEqual([0, 30]);
       expect(await page.evaluate('document.images.length')).toBe(0);
     });
+  });
+
+  it('opens a valid run at its first fault, and shows who reaches whom at the cursor', async () => {
+    const { page } = await open('oneWay', 1280);
+    const reach = () => page.locator('#network svg').getAttribute('aria-label');
+    expect(await reach()).toMatch(/^n1 reaches n3.*; n2 reaches n1, n3/);
+    expect(await page.locator('#network .one-way').count()).toBe(1);
+    await page.click('#lanes .axis');
+    await expect.poll(reach).toMatch(/^n1 reaches n2, n3/);
   });
 
   it('shows and hides a series from the keyboard', async () => {

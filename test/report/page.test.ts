@@ -119,14 +119,20 @@ describe('the report of an invalid run', () => {
 });
 
 describe('the report of other runs', () => {
-  it('of a valid run starts with its checks and what was not tried', () => {
+  it('of a valid run starts with its checks, what was not tested, and the lanes', () => {
     const page = renderReport(reportInput(validRun()));
     expect(page).toContain('✓ valid');
     const start = page.slice(page.indexOf('<header'), page.indexOf('id="timeline"'));
-    for (const name of Object.keys(validRun().results.checkers)) {
-      expect(start).toContain(`✓</span> ${name}`);
-    }
-    expect(start).toMatch(/Not tried.*disk.*faults/);
+    expect(start).toMatch(/✓<\/span> total-order.*✓<\/span> health.*not tested.*id="lanes"/s);
+    expect(page).toMatch(/Not tested.*disk.*faults/);
+  });
+
+  it('without a verdict starts with its cause, if there is one', () => {
+    const run = validRun();
+    const cause = { timeNs: 5e9, kind: 'event', nodes: ['n1'], text: 'n1 rejects entry 190', priority: 1 } as const;
+    const explanations = [{ steps: [cause], cause, omitted: { messages: 0, others: 0 } }];
+    const page = renderReport(reportInput({ ...run, results: { ...run.results, valid: 'unknown' } }, { explanations }));
+    expect(page.slice(page.indexOf('<header'), page.indexOf('id="lanes"'))).toContain(cause.text);
   });
 
   it('of a few operations on a service without roles has one chart, and no leaders or quorums', () => {

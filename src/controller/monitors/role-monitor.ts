@@ -17,7 +17,7 @@ import type { StatusRules } from './status-rules.ts';
 const stalledMs = 4 * rolePollMs;
 /** Real nodes are polled this often if they respond quickly, so that brief leaderships are seen. */
 const minPollMs = 100;
-/** The pause after a poll as a multiple of its duration, which bounds the load of a slow `status`. */
+/** The pause after a poll as a multiple of its duration, to bound the load of a slow `status`. */
 const pausePerLatency = 5;
 
 /** Records the reactions of simulated nodes that are not polled. Returns a function that stops. */

@@ -83,7 +83,7 @@ export interface RunProgress {
   readonly fault: string;
   /** The message of the most recent client error. Empty if there was none. */
   readonly lastError: string;
-  /** The faults that have ended since the last event. A simulation reports all of them at its end. */
+  /** The faults that have ended since the last event. Dense ones all come after the load. */
   readonly episodes: readonly EndedEpisode[];
 }
 
@@ -474,7 +474,7 @@ class Recorder {
     this.#requireHistory();
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
-    const hasNews = isComplete || options.backend !== 'sim';
+    const hasNews = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
     const { system, workload, timeLimitMs, seed } = options;
     const facts = [system.name, describeNodes(options), workload.name, `${timeLimitMs / 1000} s`, `seed ${seed}`];
     this.#request.onProgress({

@@ -165,9 +165,13 @@ export class ExplanationBuilder {
     // The conflict is a clause that continues the step's text. It is empty if there is none.
     const isOk = pair.completion?.type === 'ok';
     const conflict = isOk ? this.#traceExplainer?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
-    // Positions count only messages. Beside the index of an entry, one would look off by a few.
-    const response = /\bentry \d/.test(conflict) ? step.text.replace(/, at position \d+$/, '') : step.text;
-    this.#addStep({ ...step, text: response + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
+    this.#addStep({
+      ...step,
+      text: withConflict(step.text, conflict),
+      priority: 1,
+      isCited: true,
+      isViolation: conflict !== '',
+    });
   }
 
   /** The traces may show that another node responded than the one that got the request. */
@@ -297,4 +301,17 @@ export class ExplanationBuilder {
       remaining--;
     }
   }
+}
+
+/**
+ * Positions count only messages, and indexes count all entries. Side by side they would look like
+ * an off-by-one error, so a sentence has only one of them.
+ */
+function withConflict(response: string, conflict: string): string {
+  const position = /, at position \d+$/;
+  if (!position.test(response)) {
+    return response + conflict;
+  }
+  const clause = conflict.replace(/entry \d+ on disk/, 'its entry on disk');
+  return (/entry \d/.test(clause) ? response.replace(position, '') : response) + clause;
 }

@@ -1,5 +1,6 @@
 import { plural } from '../../base/format.ts';
 import type { Episode } from '../../checker/episodes.ts';
+import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { type Content, type Html, html, scriptJson } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import { hasRoles, nodeLanes, traceNotes } from '../timeline/lanes.ts';
@@ -14,14 +15,14 @@ import { findTwoLeaders } from '../timeline/two-leaders.ts';
 export function nodesSection(input: ReportInput, timeline: Timeline, episodes: readonly Episode[]): Content {
   const notes = traceNotes(input).map((note) => html`<p class="note">${note}</p>`);
   const [first] = timeline.bands;
-  if (!hasRoles(input) && first === undefined) {
+  if (!hasRoles(input) && (first === undefined || machinesOf(input.test.options).length === 1)) {
     return notes;
   }
 
   const overlaps = findTwoLeaders(input, timeline).map(
     ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
   );
-  const summary = `Two leaders at once, ${plural(overlaps.length, 'time')}`;
+  const summary = `An old leader overlapped with a new one, ${plural(overlaps.length, 'time')}`;
   const twoLeaders =
     overlaps.length > 0 && html`<details class="cited"><summary>${summary}</summary><ul>${overlaps}</ul></details>`;
   // A valid run has no moment of failure, so it opens at its first fault.

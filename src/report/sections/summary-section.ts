@@ -10,15 +10,17 @@ import { verdictClass } from './header-section.ts';
 /** The top of a report without findings: what a valid verdict rests on, or why there is none. */
 export function summarySection({ results, explanations }: ReportInput, digest: RunDigest): Html {
   const isValid = results.valid === true;
-  const shown = digest.checks.filter(({ outcome }) => isValid || outcome === results.valid);
-  const lines = shown.map(({ outcome, name, text }) => checkLine(outcome, name, text));
-  const headline = isValid ? asSentence(digest.activity).slice(0, -1) : 'No verdict';
+  const lines = isValid
+    ? [digest.checks.map(({ outcome, name, text }) => checkLine(outcome, name, text)), limits(digest)]
+    : html`<dt>Reason</dt><dd>${results.summary}</dd>`;
+  const headlines = { true: asSentence(digest.activity).slice(0, -1), false: 'A check failed', unknown: 'No verdict' };
+  const headline = headlines[`${results.valid}`];
 
   const cause = explanations[0]?.cause ?? null;
   const moment = cause !== null && html` data-moment="${momentLink(cause.timeNs)}"`;
   const causeLine = cause !== null && html`<dt>Cause</dt><dd class="cause">${describeCause(cause)}</dd>`;
   return html`<section id="summary" class="${verdictClass(results.valid)}" aria-label="Summary"${moment}><h2>${headline}</h2>
-<dl class="lines">${causeLine}${lines}${isValid && limits(digest)}</dl></section>`;
+<dl class="lines">${causeLine}${lines}</dl></section>`;
 }
 
 function limits(digest: RunDigest): Content {

@@ -88,7 +88,7 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   const commits = commitLine(commitSteps(trace, offsetNs, endNs), endNs, maxCommit);
   const description = describeLane(node, trace, segments);
 
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitLabel(trace)}</div>
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitLabel(trace, input.results.valid === true ? 0 : maxCommit)}</div>
 <svg class="plot" height="${laneHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
 ${bands.map((band) => faultBar(band, roleHeight, endNs))}
 ${roleBars}
@@ -98,9 +98,16 @@ ${marks}
 ${commits}</svg></svg></div>`;
 }
 
-function lastCommitLabel({ commits }: NodeTrace): Html | null {
-  const last = commits.at(-1);
-  return last === undefined ? null : html`<span title="last commit index seen">${formatCount(last.commitIndex)}</span>`;
+/** A node that ends with less than this share of the highest commit index stands out. */
+const laggingShare = 0.95;
+
+function lastCommitLabel({ commits }: NodeTrace, expected: number): Html | null {
+  const index = commits.at(-1)?.commitIndex;
+  if (index === undefined) {
+    return null;
+  }
+  const lagging = index < laggingShare * expected && html` class="bad"`;
+  return html`<span${lagging} title="last commit index seen">${formatCount(index)}</span>`;
 }
 
 function emptyLane(node: string, reason: string): Html {

@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest';
+import { findEpisodes } from '../../src/checker/episodes.ts';
+import { EpisodeFeed } from '../../src/controller/episode-feed.ts';
+import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
+import { eventsOf } from '../../src/history/events.ts';
+import type { NewOperation, Operation } from '../../src/history/operation.ts';
+
+type Timed = Omit<Operation, 'index'>;
+
+function span(fromS: number, toS: number, f: string, value: unknown): Timed[] {
+  return [
+    { time: fromS * 1e9, type: 'invoke', process: 'nemesis', f, value },
+    { time: toS * 1e9, type: 'info', process: 'nemesis', f, value },
+  ];
+}
+
+function kill(fromS: number, toS: number, node: string, facts: object = { leader: 'n1' }): Timed[] {
+  const value = { fault: `at ${fromS}`, description: node, hit: [node], effective: true, leavesQuorum: true, ...facts };
+  return [...span(fromS, fromS, 'start-kill', value), ...span(toS, toS, 'stop-kill', value)];
+}
+
+const reaction = (atS: number, node: string, kind: string) => span(atS, atS, 'reaction', { node, kind });
+
+const write = (fromS: number, toS: number): Timed[] => [
+  { time: fromS * 1e9, type: 'invoke', process: 0, f: 'write' },
+  { time: toS * 1e9, type: 'ok', process: 0, f: 'write' },
+];
+
+const hardCase = { name: 'lag', title: 'n3 lags', reached: false, outcome: 'no leader', faults: ['at 11', 'at 13'] };
+
+const history = [
+  [kill(0.5, 4, 'n4'), kill(1, 2, 'n1'), reaction(1.5, 'n2', 'elected'), reaction(2.3, 'n1', 'caught-up')],
+  [span(10, 15, 'hard-case', hardCase), kill(11, 12, 'n3'), kill(13, 14, 'n2')],
+  [kill(12.5, 20, 'db', {}), write(16, 18)],
+  [kill(30, 31, 'n1', { leader: 'n1', effective: false }), write(30, 30.1), write(33, 33.1), write(40, 41)],
+]
+  .flat(2)
+  .sort((a, b) => a.time! - b.time!)
+  .map((operation, index) => ({ ...operation, index }));
+
+it('tells overlapping faults, hard cases, and faults of systems without a leader', () => {
+  expect(findEpisodes(history).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
+    ['kill n4', '0 ok, 0 failed, 0 unknown', null],
+    ['kill the leader n1', 'n2 elected in 0.5 s; n1 caught up in 0.3 s', 0.5e9],
+    ['n3 lags', 'not reached: no leader', null],
+    ['kill db', 'nothing succeeded for 2.0 s', null],
+    ['kill the leader n1', 'no effect seen; 2 ok, 0 failed, 0 unknown', null],
+  ]);
+});
+
+it('tells the same while the history grows, each episode once', () => {
+  const feed = new EpisodeFeed();
+  const live = history.flatMap((_, index) => feed.take(history.slice(0, index + 1), { isComplete: false }));
+  expect(findEpisodes(history)).toMatchObject(live.sort((a, b) => a.startNs - b.startNs));
+  expect(feed.take(history, { isComplete: true })).toEqual([]);
+});
+
+it('records elections and catching up, but neither the first leader nor the usual lag', () => {
+  const recorded: Operation[] = [];
+  let poll = 0;
+  const record = (operation: NewOperation) => void recorded.push({ ...operation, index: recorded.length, time: poll });
+  const monitor = new ReactionMonitor({ nowNs: () => poll * 100e6 }, record, 200);
+  for (; poll < 30; poll++) {
+    const term = poll < 13 ? 1 : 2;
+    if (poll < 10 || poll >= 20) {
+      monitor.observeStatus({ node: 'n1', term, isLeader: term === 1, commitIndex: 10 * poll + 5 });
+    }
+    monitor.observeStatus({ node: 'n2', term, isLeader: term === 2, commitIndex: 10 * poll });
+  }
+  const reactions = eventsOf(recorded, 'reaction').map(({ time, value }) => `${time} ${value.node} ${value.kind}`);
+  expect(reactions).toEqual(['13 n2 elected', '20 n1 caught-up']);
+});
