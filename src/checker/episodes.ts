@@ -37,6 +37,8 @@ export interface Episode {
 /** An aftermath ends earlier if the nodes have caught up, or the next episode begins. */
 const maxAftermathNs = 3e9;
 const minToldStallNs = 1e9;
+/** The outcome of a hard case is extended only while it still fits on its line. */
+const maxAccountChars = 53;
 const never = Number.POSITIVE_INFINITY;
 
 /** The faults of one episode. */
@@ -45,6 +47,8 @@ interface Group {
   readonly first: FaultRecord;
   readonly hardCase: HardCaseRecord | undefined;
   readonly hit: readonly string[];
+  /** When its first fault was healed, or joined by the second. */
+  readonly changeNs: number;
   /** When the healing of its last fault began, and when it was complete. */
   readonly stopNs: number;
   readonly healedNs: number;
@@ -70,11 +74,11 @@ export function findEpisodes(history: readonly Operation[]): Episode[] {
     const during = between(reactions, startNs, endNs);
 
     // Unless this fault hit the leader, a later one is the more likely cause of an election.
-    const ownUntilNs = hitsLeader(group) ? endNs : nextStartNs(startNs);
+    const ownUntilNs = hitsLeader(first) ? endNs : nextStartNs(startNs);
     const elections = between(during, startNs, ownUntilNs).filter(({ value }) => value.kind === 'elected');
     const electedNs = elections[0]?.time ?? never;
-    const isUndisturbed = electedNs < Math.min(group.stopNs, nextStartNs(startNs));
-    const isFailover = hardCase === undefined && hitsLeader(group) && first.leavesQuorum === true && isUndisturbed;
+    const isUndisturbed = electedNs < Math.min(group.changeNs, nextStartNs(startNs));
+    const isFailover = hitsLeader(first) && first.leavesQuorum === true && isUndisturbed;
 
     const operations = between(history, startNs, endNs);
     const clients = clientsView(operations);
@@ -112,7 +116,8 @@ function groupFaults(events: readonly Operation[]): Group[] {
     const hit = [...new Set(members.flatMap((fault) => fault.hit ?? []))];
     const stopNs = Math.max(...members.map(({ stopTime }) => stopTime ?? never));
     const healedNs = Math.max(...members.map(({ endTime }) => endTime ?? never));
-    return [{ indices, first, hardCase, hit, stopNs, healedNs }];
+    const changeNs = Math.min(first.stopTime ?? never, members[1]?.startTime ?? never);
+    return [{ indices, first, hardCase, hit, changeNs, stopNs, healedNs }];
   });
 }
 
@@ -122,7 +127,7 @@ function between<Item extends Operation>(items: readonly Item[], fromNs: number,
   return items.slice(from, to);
 }
 
-function hitsLeader({ first: { leader }, hit }: Group): boolean {
+function hitsLeader({ leader, hit = [] }: FaultRecord): boolean {
   return typeof leader === 'string' && hit.includes(leader);
 }
 
@@ -180,7 +185,10 @@ function describeOutcome(
   const { hardCase, first } = group;
   // A hard case keeps clients waiting on purpose, and has its own account of the elections.
   if (hardCase !== undefined) {
-    return hardCase.reached ? hardCase.outcome : `not reached: ${hardCase.outcome}`;
+    const { reached, outcome } = hardCase;
+    const withRepairs = [outcome, ...describeRepairs(group, during)].join('; ');
+    const account = withRepairs.length <= maxAccountChars ? withRepairs : outcome;
+    return reached ? account : `not reached: ${outcome}`;
   }
 
   const reactions = [...describeElections(group, elections), ...describeRepairs(group, during)];

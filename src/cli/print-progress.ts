@@ -86,7 +86,7 @@ function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirecto
 /** Of more episodes than this at once, as in a dense simulation, only the worst few are printed. */
 const maxEpisodes = 40;
 const worstEpisodes = 5;
-const titleWidth = 32;
+const titleWidth = 35;
 
 function printEpisodes(terminal: Terminal, episodes: PhaseEvent['episodes']): void {
   const worst = episodes.toSorted((a, b) => b.stallNs - a.stallNs).slice(0, worstEpisodes);

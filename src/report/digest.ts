@@ -6,6 +6,7 @@ import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { type Episode, findEpisodes, formatWait, shapeOf } from '../checker/episodes.ts';
 import { missedTargets } from '../checker/health/fault-coverage.ts';
+import { finalRestartIndex } from '../checker/health/final-restart.ts';
 import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
@@ -84,7 +85,6 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
   ['progress', 'progress'],
   ['recovery', 'recovery'],
   ['logs', 'logs'],
-  ['drivers', 'drivers'],
   ['faults', null],
   ['guards', null],
 ]);
@@ -107,6 +107,9 @@ function checkLines({ results, operations }: RunData): CheckLine[] {
     } else {
       lines.push({ outcome, name, text: check.reason });
     }
+  }
+  if (passed.includes('recovery') && finalRestartIndex(operations) >= 0) {
+    passed.push('final restart');
   }
   const health = { outcome: true, name: 'health', text: `checked: ${passed.join(', ')}` };
   return passed.length === 0 ? lines : [...lines, health];

@@ -78,7 +78,9 @@ it('all outputs of a run have the figures of its history, and every partition th
     const latencies = Object.entries(stats.latencyNs).map(([name, ns]) => [name, formatDuration(ns)]);
     expect(page).toContain(`${counts[1]} ${latencies.map(([, text]) => text).join(' ')}`);
     const recoveryIndex = history.find(({ f }) => f === 'recovery')?.index ?? 0;
-    const underLoad = history.slice(0, recoveryIndex).filter(({ f, type }) => f === 'broadcast' && type === 'invoke');
+    const underLoad = history
+      .slice(0, recoveryIndex)
+      .filter(({ f, type }) => ['broadcast', 'read-end'].includes(f) && type === 'invoke');
     const starts = history.filter(({ f, type }) => f === 'start-partition' && type === 'invoke');
     for (const text of [terminal, summary]) {
       expect(text).toContain(`${Number(stats.throughput.toPrecision(3))} ok/s`);

@@ -15,7 +15,7 @@ const runJournal = (style: string, more = '') =>
 
 describe('the final restart', () => {
   it.each([
-    ['ok-plain', '', 0, /after\s+a\s+final\s+restart/],
+    ['ok-plain', '', 0, /✓ health .*final restart/],
     ['bad-skipped', '', 1, /lost: After the final restart: .*`survives`/s],
     ['bad-unreadable', '', 1, /node-crash: After the final restart: /],
     ['bad-skipped', '--final-restart none', 0, /VALID/],

@@ -57,8 +57,8 @@ describe('the report of an invalid run', () => {
     expect(start([{ from: 4e9, to: 20e9, restarted: true }])).not.toContain('<dt>Leaders<');
   });
 
-  it('shows the proof at once if no cause is known', () => {
-    const start = firstScreen(renderReport(reportInput(run, { explanations: [] })));
+  it('shows the proof at once if there is neither a cause nor a role', () => {
+    const start = firstScreen(renderReport(reportInput(run, { traces: new Map(), explanations: [] })));
     expect(start.split('<details class="cited"')[0]).toContain('<table class="log-diagram">');
     for (const index of run.results.anomalies[0]?.operations ?? []) {
       expect(start).toContain(`, #${index}</a>`);

@@ -103,7 +103,7 @@ function successfulRecovery(
   const slowestMs = Math.max(0, ...Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null));
   const restartIndex = finalRestartIndex(history);
   if (restartIndex < 0) {
-    const caveat = redirecting.length === 0 ? '' : ` (${formatList(redirecting)} only with NotLeader)`;
+    const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
     const reason = `every node responded within ${slowestMs} ms of the last heal${caveat}`;
     return { valid: true, reason, anomalies: [], stats: statsOf(value) };
   }

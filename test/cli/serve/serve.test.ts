@@ -25,7 +25,7 @@ describe('the list', () => {
     const { folder } = begin('hostile');
     end({ folder });
     const results = JSON.parse(readFileSync(join(folder, 'results.json'), 'utf8'));
-    writeFileSync(join(folder, 'results.json'), JSON.stringify({ ...results, summary: HOSTILE }));
+    writeFileSync(join(folder, 'results.json'), JSON.stringify({ ...results, valid: 'unknown', summary: HOSTILE }));
     expect(await body('')).toContain('&lt;img src=x');
     expect(await body('')).not.toContain('<img');
     writeFileSync(join(folder, 'results.json'), '{');
