@@ -4,7 +4,7 @@
 // only on the operations from its start on, so a run can tell it from the tail of its history.
 
 import { binarySearch } from '../base/binary-search.ts';
-import { formatDuration, formatElapsed, plural } from '../base/format.ts';
+import { formatDuration, formatElapsed } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -37,6 +37,8 @@ export interface Episode {
 /** An aftermath ends earlier if the nodes have caught up, or the next episode begins. */
 const maxAftermathNs = 3e9;
 const minToldStallNs = 1e9;
+/** The room for a title in the terminal. The report's table of faults has all details. */
+export const maxTitleChars = 35;
 /** The outcome of a hard case is extended only while it still fits on its line. */
 const maxAccountChars = 53;
 const never = Number.POSITIVE_INFINITY;
@@ -146,7 +148,16 @@ function titleOf({ nemesis, description, hit = [], leader }: FaultRecord, shape:
   if (hit.length === 1 && (nemesis === 'kill' || nemesis === 'pause')) {
     return `${nemesis} ${target}`;
   }
-  return nemesis === 'partition' ? description : `${nemesis} ${description}`;
+  if (nemesis === 'partition') {
+    return description;
+  }
+
+  // A long description gives way to its heading, as in `churn: ...`, or else to its nodes.
+  const name = nemesis === 'power' ? 'power cut' : nemesis;
+  const details = description.replace(`${nemesis} `, '').replace('all links of ', '');
+  const nodes = hit.length > 0 ? [hit.join(' ')] : [];
+  const titles = [details, details.replace(/:.*/, ''), ...nodes].map((text) => `${name} ${text}`);
+  return titles.find(({ length }) => length <= maxTitleChars) ?? `${titles[0]!.slice(0, maxTitleChars - 1)}…`;
 }
 
 interface ClientsView {
@@ -210,7 +221,7 @@ function describeElections({ first, stopNs }: Group, [election, ...later]: reado
   const { time = 0, value } = election;
   const when =
     time > stopNs ? `${formatWait(time - stopNs)} after the heal` : `in ${formatWait(time - first.startTime)}`;
-  const successors = later.length > 1 ? plural(later.length, 'more leader') : later[0]?.value.node;
+  const successors = later.length > 1 ? `${later.length} more` : later[0]?.value.node;
   return [`${value.node} elected ${when}${successors === undefined ? '' : `, then ${successors}`}`];
 }
 

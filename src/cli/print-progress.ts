@@ -3,6 +3,7 @@ import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { formatElapsed, plural } from '../base/format.ts';
+import { maxTitleChars } from '../checker/episodes.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { BatchRecord } from '../nightly/batch-record.ts';
@@ -86,13 +87,12 @@ function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirecto
 /** Of more episodes than this at once, as in a dense simulation, only the worst few are printed. */
 const maxEpisodes = 40;
 const worstEpisodes = 5;
-const titleWidth = 35;
 
 function printEpisodes(terminal: Terminal, episodes: PhaseEvent['episodes']): void {
   const worst = episodes.toSorted((a, b) => b.stallNs - a.stallNs).slice(0, worstEpisodes);
   const shown = episodes.length > maxEpisodes ? episodes.filter((episode) => worst.includes(episode)) : episodes;
   for (const { startNs, title, outcome } of shown) {
-    terminal.logColumns(`${formatElapsed(startNs).padStart(8)}  `, title, titleWidth, outcome);
+    terminal.logColumns(`${formatElapsed(startNs).padStart(8)}  `, title, maxTitleChars, outcome);
   }
   if (shown.length < episodes.length) {
     const rest = plural(episodes.length - shown.length, 'other fault');
