@@ -1,12 +1,9 @@
 // A node's fault-injection agent. It injects faults from inside the network and PID namespaces that
 // it shares with the node.
 //
-// The agent exits when its stdin closes, which happens when the controller dies. Because the agent
-// is PID 1 in the namespace, its exit also kills the node. The exception is a container that the
+// The agent exits when its stdin closes, which happens when the controller dies. The namespace's
+// init process exits with it, which also kills the node. The exception is a container that the
 // harness did not create, where the node keeps running.
-//
-// The node's orphaned processes are reparented to the agent, and remain zombies until the pod
-// stops.
 
 import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';

@@ -137,7 +137,7 @@ function listThreads(proc: string): string[] {
   );
 }
 
-/** Lists the main process, its descendants, and orphans, which the agent has adopted. */
+/** Lists the main process, its descendants, and orphans, which the init process has adopted. */
 function listNodePids(proc: string): number[] {
   const processes = liveProcesses(proc);
   const main = mainProcess(processes);

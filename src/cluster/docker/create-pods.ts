@@ -254,6 +254,9 @@ export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): P
     Hostname: options.node,
     HostConfig: {
       ...cgroup,
+      // Node.js reaps no orphans. A killed child of the node would stay a zombie, and its PID file
+      // would then keep the node from restarting.
+      Init: true,
       NetworkMode: options.networkId,
       // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not
       // used, because a fault could cut off the DNS server.
@@ -355,7 +358,11 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
       await container.putArchive(archive, { path: target });
     }
     const missingDirectories = (await hasDataDirectory(container)) ? [] : [dataDirectory];
-    await container.putArchive(createArchive({ ...files, ...launcherFiles }, missingDirectories), { path: '/' });
+    const allFiles = { ...files, ...launcherFiles };
+    // The engine starts a process for each archive, even an empty one.
+    if (missingDirectories.length > 0 || Object.keys(allFiles).length > 0) {
+      await container.putArchive(createArchive(allFiles, missingDirectories), { path: '/' });
+    }
     if (options.data != null) {
       await container.putArchive(options.data, { path: '/' });
     }
