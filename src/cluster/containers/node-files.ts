@@ -27,34 +27,33 @@ export async function writeLogs(
 /**
  * Copies the trace to `trace.jsonl`, and the data files whose paths match `keep` to `data/`.
  * `extract` unpacks an archive of a path in the container, whose entries are relative to that
- * path's parent. It does nothing if the path does not exist.
+ * path's parent. It resolves to whether the path exists and its archive was complete.
  */
 export async function copyData(
   directory: string,
   keep: RegExp,
-  extract: (path: string, destinationOf: (entry: string) => string | null) => Promise<void>,
+  extract: (path: string, destinationOf: (entry: string) => string | null) => Promise<boolean>,
 ): Promise<void> {
-  // Copy the trace first and on its own. The archive of the whole data directory is cut short if
-  // any file shrinks while it is being read, which could lose the trace.
-  await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? join(directory, traceName) : null));
-
-  // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to
-  // avoid reading a database that may be gigabytes in size.
-  if (keep.source === '^$') {
-    return;
-  }
-  await extract(dataDirectory, (path) => {
+  const tracePath = join(directory, traceName);
+  let hasTrace = false;
+  const destinationOf = (path: string): string | null => {
     const relativePath = normalize(path).replace(/^data\//, '');
-    if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) {
-      return null;
+    if (relativePath === traceName) {
+      hasTrace = true;
+      return tracePath;
     }
+    const isOutside = relativePath.startsWith('..') || relativePath.startsWith('/');
     // Use `search` rather than `test`, which resumes from the previous match if the regex has the
     // `g` flag.
-    if (relativePath.search(keep) < 0) {
-      return null;
-    }
-    return join(directory, 'data', relativePath);
-  });
+    return isOutside || relativePath.search(keep) < 0 ? null : join(directory, 'data', relativePath);
+  };
+
+  // A `keep` pattern of `^$` matches no path, so a database of gigabytes need not be read.
+  const isComplete = keep.source !== '^$' && (await extract(dataDirectory, destinationOf));
+  // An archive is cut short if any file shrinks while it is being read, which can lose the trace.
+  if (!isComplete || !hasTrace) {
+    await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? tracePath : null));
+  }
 }
 
 /** Matches `2026-12-29T03:00:00.123456789Z `, and captures the digits that `Date.parse` drops. */

@@ -5,16 +5,19 @@ import { writeError } from '../../base/errors.ts';
 /**
  * Extracts the regular files from a tar stream. `mapPath` maps each archive path, which may be
  * malicious, to a path on disk, or to null to skip the file. Rejects with a ChaosError if a file
- * cannot be written.
+ * cannot be written. Resolves to whether the archive was complete.
  *
  * If a node truncates a file while it is being copied, the engine's stream ends in the middle of
  * that file. This function keeps all the bytes received up to then. The `tar-stream` package is not
  * used because it would drop the last ones.
  */
-export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: string) => string | null): Promise<void> {
+export async function untar(
+  archive: AsyncIterable<Buffer>,
+  mapPath: (path: string) => string | null,
+): Promise<boolean> {
   const chunks = archive[Symbol.asyncIterator]();
   try {
-    await extract(new ByteReader(chunks), mapPath);
+    return await extract(new ByteReader(chunks), mapPath);
   } finally {
     // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes
     // would keep the connection open.
@@ -26,12 +29,12 @@ export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: stri
  * Each entry of an archive is a header block, and its content padded to whole blocks. A path that
  * is too long for the header comes in an entry of its own, before the file's.
  */
-async function extract(reader: ByteReader, mapPath: (path: string) => string | null): Promise<void> {
+async function extract(reader: ByteReader, mapPath: (path: string) => string | null): Promise<boolean> {
   let longPath: string | null = null;
   for (;;) {
     const header = await reader.readExactly(blockSize);
     if (header === null || header.every((byte) => byte === 0)) {
-      return;
+      return header !== null;
     }
     const size = parseSize(header);
     const padding = (blockSize - (size % blockSize)) % blockSize;
@@ -40,7 +43,7 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
     if (kind === kinds.paxHeader || kind === kinds.gnuLongName) {
       const content = await reader.readExactly(size);
       if (content === null) {
-        return;
+        return false;
       }
       longPath = kind === kinds.paxHeader ? (paxPath(content) ?? longPath) : cString(content);
     } else {
@@ -48,7 +51,7 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
       const target = isRegularFile ? mapPath(longPath ?? parsePath(header)) : null;
       longPath = null;
       if (!(await copy(reader, size, target))) {
-        return;
+        return false;
       }
     }
     await reader.readExactly(padding);

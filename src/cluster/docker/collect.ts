@@ -30,9 +30,7 @@ export async function collectNode(
     const container = present(containers.at(-1), 'every node must have a container');
     await copyData(directory, keep, async (path, destinationOf) => {
       const archive = await nullIfNotFound(container.getArchive({ path }));
-      if (archive !== null) {
-        await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
-      }
+      return archive !== null && untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
     });
   } catch (thrown) {
     const shortId = containers.at(-1)?.id.slice(0, 12);

@@ -129,17 +129,19 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     this.#services = services;
     this.podSet.throwIfStopped();
 
-    // An `image` function may block this thread for minutes, which would use up the watchdog's time
-    // to start.
-    await this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] });
     const images = await podImages(docker, this.options);
     if (services !== null && this.disks !== null) {
       await requireLauncher(docker, services, images.agent);
     }
 
-    const subnet = await this.podSet.create<string | null>(() =>
-      services === null ? this.#create(images) : this.#attachTo(images, services),
-    );
+    // The watchdog may start beside the pods, because it also notices a death during its start.
+    this.podSet.throwIfStopped();
+    const [, subnet] = await Promise.all([
+      this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] }),
+      this.podSet.create<string | null>(() =>
+        services === null ? this.#create(images) : this.#attachTo(images, services),
+      ),
+    ]);
     const metadata = await collectMetadata(this.#engine, this.podSet.pods, images);
     return subnet === null ? metadata : { ...metadata, subnet };
   }

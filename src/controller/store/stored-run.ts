@@ -133,11 +133,15 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   const collectFailure = await collectNodeFiles(cluster, recorder, folder);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
-  const stopFailure = canKeep ? null : await catchError(cluster.stop());
+  // The engine removes the cluster while this process reads the files.
+  const [searchFailure, stopFailure] = await Promise.all([
+    collectFailure === null ? searchNodeFiles(cluster, recorder, folder) : null,
+    canKeep ? null : catchError(cluster.stop()),
+  ]);
   unsubscribe();
   recorder.close();
 
-  const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? stopFailure;
+  const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? searchFailure ?? stopFailure;
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
   const { operations } = recorder;
@@ -264,10 +268,19 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
   try {
     recorder.setPhase('collecting logs');
     await cluster.collect(logs, recorder.originNs);
-    // The output and traces of simulated nodes have already been checked during the run.
-    if (cluster.backend === 'sim') {
-      return null;
-    }
+    return null;
+  } catch (error) {
+    return writeError(error, logs);
+  }
+}
+
+/** Checks the collected logs and traces. Resolves to null on success, or to the error otherwise. */
+async function searchNodeFiles(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
+  // The output and traces of simulated nodes have already been checked during the run.
+  if (cluster.backend === 'sim') {
+    return null;
+  }
+  try {
     // Record the findings in the history, so that the run can be checked from its history alone.
     const record: RecordOperation = (operation) => recorder.record(operation);
     beginEvent(record, 'node-logs');
@@ -276,7 +289,7 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
     await recordRuleViolations(record, traceFilesIn(folder), recorder.test, cluster.system.observer);
     return null;
   } catch (error) {
-    return writeError(error, logs);
+    return writeError(error, join(folder, runFiles.nodes));
   }
 }
 

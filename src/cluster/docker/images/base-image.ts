@@ -48,12 +48,13 @@ export async function baseImage(
     return cached;
   }
 
+  log(`pulling the base image ${defaultBase}; later runs reuse it`);
   const pullFailure = await pull(docker, defaultBase);
   if (pullFailure === null) {
     return requireImage(docker, defaultBase);
   }
 
-  log(`cannot pull ${defaultBase} (${pullFailure}): building a base image with mmdebstrap`);
+  log(`cannot pull ${defaultBase} (${pullFailure}): building a base image with mmdebstrap, which can take minutes`);
   await buildBaseImage(docker, localReference).catch((thrown: unknown) => {
     throw noBaseImageError(asChaosError(thrown, 'mmdebstrap').message, pullFailure);
   });

@@ -9,7 +9,7 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { promisify } from 'node:util';
+import { isDeepStrictEqual, promisify } from 'node:util';
 import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
@@ -86,7 +86,9 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     ),
   );
   const upgrade =
-    upgradeTo === undefined || upgradeTo === image ? node : builder.fromSource(`${name}-upgrade`, upgradeTo);
+    upgradeTo === undefined || isDeepStrictEqual(upgradeTo, image)
+      ? node
+      : builder.fromSource(`${name}-upgrade`, upgradeTo);
   const agent = builder.buildIfMissing('raft-chaos-agent', context);
 
   // Wait for all builds even if one fails, because the engine keeps running the others anyway.
@@ -163,6 +165,7 @@ class ImageBuilder {
     // .dockerignore excludes.
     const reference = `${name}:latest`;
     const source = { context, src: await readdir(context) };
+    this.#log(`building the image ${reference} from ${dockerfile}`);
     await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArgs });
     return ensureImage(this.#docker, reference, this.#log);
   }
@@ -186,7 +189,7 @@ class ImageBuilder {
 
     const createdFiles = (await createFiles?.()) ?? [];
     const files = new Map([...createdFiles, ...context]);
-    this.#log(`building the image ${reference} on ${this.#base.reference}`);
+    this.#log(`building the image ${reference} on ${this.#base.reference}; later runs reuse it`);
     await this.#build(reference, contextArchive(files), { dockerfile: 'Dockerfile', buildArgs });
     return ensureImage(this.#docker, reference, this.#log);
   }
