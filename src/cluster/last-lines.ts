@@ -23,7 +23,7 @@ export function lastLines(output: string): string {
   const shownCount = linesSinceError <= maxLinesSinceError ? Math.max(minLines, linesSinceError) : minLines;
   const shown = lines.slice(-shownCount);
 
-  const cause = crashCause(lines);
+  const cause = crashCause(lines) ?? loggedErrors(lines);
   return (cause === null || cause === shown.at(-1) ? shown : [...shown, cause]).join('\n');
 }
 
@@ -69,6 +69,29 @@ function crashCause(allLines: readonly string[]): string | null {
     .map((line) => truncateText(line.trim().replace(/^(thread '.*') \(\d+\)/, '$1'), maxLineLength));
   // A line that ends in a colon runs on into the next, without a semicolon.
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ') || null;
+}
+
+/** A server that gives up logs its errors first, and then up to this many steps of its shutdown. */
+const maxShutdownLines = 80;
+const errorLevel = /\b(ERROR|FATAL|PANIC|CRITICAL)\b|\[(error|crit|emerg)\]|level"?[=:]"?(error|fatal|panic)/;
+const routineLevel = /\b(INFO|DEBUG|LOG)\b|\[(Note|System|info|notice)\]|level"?[=:]"?(info|debug)/;
+
+/**
+ * Returns the last lines that were logged as errors, as one line and without their timestamps.
+ * Returns null if the last line says it all.
+ */
+function loggedErrors(lines: readonly string[]): string | null {
+  const last = lines.at(-1) ?? '';
+  const earlier = lines
+    .slice(-maxShutdownLines, -1)
+    .filter((line) => errorLevel.test(line) && !routineLevel.test(line));
+  if (earlier.length === 0) {
+    return null;
+  }
+  // The program may have handled those errors, and exited for the reason in its last line.
+  const quoted = routineLevel.test(last) ? earlier : [...earlier, last];
+  const messages = quoted.map((line) => truncateText(line.replace(/^\d{4}[-/][\d\s/:.,TZ+-]+\s/, ''), maxLineLength));
+  return [...new Set(messages)].slice(-maxMessageLines).join('; ');
 }
 
 /** Whether the line at `index` is part of the error message that begins at `startIndex`. */

@@ -135,6 +135,8 @@ export const recovery = v.object({
   answeredAfterMs: v.record(v.string(), v.nullable(v.number())),
   /** The nodes that did not respond. */
   silent: v.optional(v.record(v.string(), unresponsiveNode)),
+  /** The nodes that had exited, if they were a majority. The wait then ended early. */
+  exitedMajority: v.optional(strings),
   /** The nodes that were still crashing and being restarted after the timeout. */
   crashLooping: v.optional(strings),
   /** The nodes that declined every operation until the timeout, for example with "sold out". */

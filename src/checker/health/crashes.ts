@@ -165,7 +165,7 @@ export function restartWarnings(history: readonly Operation[]): readonly string[
  * Describes a crash. Quotes the last line of `output`, which holds the cause, unless the kernel
  * killed the process.
  */
-function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): string {
+export function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): string {
   if (cause === 'memory-limit') {
     return `The process of ${node} was OOM-killed for exceeding its container's memory limit.`;
   }

@@ -10,6 +10,7 @@ import { isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
+import { withStartup } from './startup.ts';
 
 /**
  * An interval during which the set of active faults did not change and a majority of nodes were
@@ -26,11 +27,11 @@ export interface HealthyWindow {
 /**
  * Returns all healthy windows that last at least `minDurationNs`, from the first client operation
  * until all faults are healed. Periods in which a fault is being injected or healed are excluded,
- * because the fault's effect is uncertain during them. After a majority was killed, healing
- * includes the time that the nodes take to start, up to `startNs`.
+ * because the fault's effect is uncertain during them. A restarted node is down until it responds,
+ * for up to `startNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
-  const faults = extractFaults(history).map((fault) => withStartup(fault, history, startNs));
+  const faults = extractFaults(history).flatMap((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
@@ -56,25 +57,8 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
   });
 }
 
-/**
- * Moves the end of a fault that killed a majority of nodes, or a service they depend on, to the
- * next successful client operation, but by at most `startNs`. Any node's success counts, because
- * the killed nodes may be ones that clients never contact.
- */
-function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
-  const { nemesis, leavesQuorum, endTime } = fault;
-  const killsNodes = ['kill', 'power', 'delete-pod'].includes(nemesis);
-  if (startNs === 0 || leavesQuorum || endTime === undefined || !killsNodes) {
-    return fault;
-  }
-  const firstSuccess = history.find(
-    ({ type, process, time = 0 }) => type === 'ok' && process !== 'nemesis' && time > endTime,
-  );
-  return { ...fault, endTime: Math.min(endTime + startNs, firstSuccess?.time ?? Number.POSITIVE_INFINITY) };
-}
-
 /** The part of a run in which the history shows which nodes are healthy, and progress is due. */
-function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: number; readonly endNs: number } {
+export function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: number; readonly endNs: number } {
   // A system may take arbitrarily long to start, so the time before its first responses is exempt.
   const first = history.some((operation) => isEvent(operation, 'first-operations'))
     ? (lastEvent(history, 'first-operations') ?? history.at(-1))

@@ -64,8 +64,8 @@ interface Attempt {
  * and clients must have been sending requests to that majority.
  *
  * Time lost to an overloaded machine is not counted, and neither are operations that were never
- * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. After
- * a majority was killed, its nodes may take `startMs` to start before the limit applies.
+ * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. A
+ * restarted node may take `startMs` to respond before it counts as healthy.
  */
 export function checkProgress(
   history: readonly Operation[],
@@ -359,13 +359,22 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
   const faultContext =
     faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
   const period = `${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}`;
-  const failures = `${plural(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response`;
+  const failures = `${plural(denied.length, 'operation')} at ${formatList(nodes)} ${describeFates(denied)}`;
   return {
     sentence: `No ${f} succeeded for ${period}, ${faultContext}: ${failures}.`,
     operations: denied.slice(0, maxCitedFailures).map(({ invocation }) => invocation.index),
     nodes,
     details: { f, beginNs, endNs, denied: denied.length },
   };
+}
+
+/** An operation that waited through an outage may have succeeded afterwards. */
+function describeFates(attempts: readonly Attempt[]): string {
+  const lateCount = attempts.filter(({ outcome }) => isResponse(outcome)).length;
+  if (lateCount === 0) {
+    return 'failed or got no response';
+  }
+  return lateCount === attempts.length ? 'got a response only afterwards' : 'failed or got no response in that time';
 }
 
 /**

@@ -133,11 +133,13 @@ function failedRecovery(
   const cause = describeLag(nodes, states) ?? describeMembershipChange(value) ?? sharedError(Object.values(details));
   const summary = cause === null ? failure : `${failure}: ${cause}`;
 
-  // The system is not to blame for the harness or its machine.
-  if (!hadEnoughTime(history, recovery, value.timeoutMs, machine)) {
+  // The system is not to blame for the harness or its machine. But no wait brings back a node that
+  // has exited.
+  const hasExits = value.exitedMajority !== undefined || nodes.some((node) => details[node]?.exited);
+  if (!hasExits && !hadEnoughTime(history, recovery, value.timeoutMs, machine)) {
     return { valid: 'unknown', reason: `${summary}, but an overloaded host may be the cause`, anomalies: [], stats };
   }
-  if (wereMostlyUnsent(history, nodes)) {
+  if (!hasExits && wereMostlyUnsent(history, nodes)) {
     const reason = `${summary}, but clients were not connected, so most operations were never sent`;
     return { valid: 'unknown', reason, anomalies: [], stats };
   }
@@ -211,15 +213,19 @@ function wereMostlyUnsent(history: readonly Operation[], silent: readonly string
 
 function describeFailure(value: RecoveryValue, start: string): string {
   const nodes = silentNodes(value);
+  if (nodes.length > 0 && nodes.every((node) => value.silent?.[node]?.exited)) {
+    return `${formatList(nodes)} exited and did not complete an operation after ${start}`;
+  }
+  if (value.exitedMajority !== undefined) {
+    return `${formatList(value.exitedMajority)} exited, which left no majority after ${start}`;
+  }
+
   const inTime = `within ${value.timeoutMs / 1000} s after ${start}`;
   if (nodes.length === 0) {
     return `Not all nodes became voters again ${inTime}`;
   }
   if (value.membersAfterMs === null) {
     return `${nodes.join(', ')} did not complete an operation, and not all nodes became voters again, ${inTime}`;
-  }
-  if (nodes.every((node) => value.silent?.[node]?.exited)) {
-    return `${formatList(nodes)} exited and did not complete an operation after ${start}`;
   }
   return `${nodes.join(', ')} did not complete an operation ${inTime}`;
 }

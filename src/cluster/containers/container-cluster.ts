@@ -236,7 +236,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   }
 
   startCount(node: string): number {
-    return this.getPod(node).lifecycle.startCount;
+    // Crashes are also reported while the cluster starts or stops.
+    return this.podSet.pod(node)?.lifecycle.startCount ?? 0;
   }
 
   async restart(node: string): Promise<void> {

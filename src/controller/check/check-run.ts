@@ -20,6 +20,7 @@ import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
 import { checkLogMatches } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
+import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkRecovery, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
@@ -176,6 +177,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...twoLeaders,
     ...uncheckedRules(history),
     ...restartWarnings(history),
+    ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
     ...coverage,
     ...skippedFeatures(history),
   ];

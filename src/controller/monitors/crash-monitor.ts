@@ -1,5 +1,5 @@
 import type { Deadline } from '../../base/ports/clock.ts';
-import type { Cluster, NodeCrash } from '../../cluster/cluster.ts';
+import { type Cluster, type NodeCrash, servingNodes } from '../../cluster/cluster.ts';
 import { restartDelayMs, stableAfterMs } from '../../cluster/supervisor.ts';
 
 /**
@@ -7,6 +7,9 @@ import { restartDelayMs, stableAfterMs } from '../../cluster/supervisor.ts';
  * this many consecutive restarts.
  */
 const maxConsecutiveRestarts = 5;
+
+/** The time that the survivors of a dead cluster get to respond. They may need no majority. */
+export const survivorTimeoutMs = 5000;
 
 /**
  * - `stable`: the node has not crashed recently.
@@ -23,10 +26,39 @@ export type CrashState = 'stable' | 'restarting' | 'crash-loop' | 'exited';
 export class CrashMonitor {
   readonly #cluster: Cluster;
   readonly #lastCrashes = new Map<string, { readonly crash: NodeCrash; readonly timeMs: number }>();
+  /** The start count of each node at its last exit that no supervisor handled. */
+  readonly #exitedStarts = new Map<string, number>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    cluster.onCrash((crash) => this.#lastCrashes.set(crash.node, { crash, timeMs: cluster.clock.nowNs() / 1e6 }));
+    cluster.onCrash((crash) => {
+      this.#lastCrashes.set(crash.node, { crash, timeMs: cluster.clock.nowNs() / 1e6 });
+      if (crash.restart === undefined) {
+        this.#exitedStarts.set(crash.node, cluster.startCount(crash.node));
+      }
+    });
+  }
+
+  /** The serving nodes that have exited by themselves, and were not started again. */
+  get exitedNodes(): readonly string[] {
+    const cluster = this.#cluster;
+    return servingNodes(cluster).filter((node) => this.#exitedStarts.get(node) === cluster.startCount(node));
+  }
+
+  get hasSeenExit(): boolean {
+    return this.#exitedStarts.size > 0;
+  }
+
+  /** Whether most nodes have exited. The run cannot be valid then, so long waits gain nothing. */
+  get isClusterDead(): boolean {
+    return this.exitedNodes.length > servingNodes(this.#cluster).length / 2;
+  }
+
+  /** Returns a deadline that expires early if the cluster is dead. */
+  shortenIfDead(deadline: Deadline): Deadline {
+    const { clock } = this.#cluster;
+    const earliestNs = clock.nowNs() + survivorTimeoutMs * 1e6;
+    return { isExpired: () => deadline.isExpired() || (clock.nowNs() > earliestNs && this.isClusterDead) };
   }
 
   /**

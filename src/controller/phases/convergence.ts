@@ -65,7 +65,7 @@ export function awaitConvergence(
 
   let reads = workload.finalReads?.(nodes) ?? [];
   return repeatWhileBehind(run, convergenceTimeoutMsOf(options), async () => {
-    const deadline = machine.deadline(options.recoveryTimeoutMs);
+    const deadline = run.crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs));
     const isSettled = (await workload.settle?.(perform, deadline, nodes)) !== false;
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
     const succeeded = await Promise.all(byNode.map((nodeReads) => readAll(nodeReads, clock, read, deadline)));
@@ -133,7 +133,7 @@ async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): P
  * an overloaded machine does not count. `measure` resolves to null if a node could not be read.
  */
 async function repeatWhileBehind(
-  { cluster: { clock }, machine, interrupt }: Run,
+  { cluster: { clock }, machine, interrupt, crashes }: Run,
   timeoutMs: number,
   measure: () => Promise<Lag | null>,
 ): Promise<ConvergenceOutcome> {
@@ -157,6 +157,9 @@ async function repeatWhileBehind(
     }
     if (interrupt.requested) {
       return 'interrupted';
+    }
+    if (crashes.isClusterDead) {
+      return 'unresponsive';
     }
 
     // Any progress restarts the timeout.

@@ -94,7 +94,7 @@ function awaitNodes({
 }: Run): Promise<readonly string[]> {
   return awaitRecovery(cluster, workload, perform, record, {
     timeoutMs: options.recoveryTimeoutMs,
-    deadline: machine.deadline(options.recoveryTimeoutMs),
+    deadline: crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs)),
     restoresMembership: cluster.system.administration?.changeMembers !== undefined,
     crashes,
   });
@@ -107,7 +107,8 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
   const isCaughtUp = !hasWaitedInVain && (await awaitCommitIndexes(run, nodes));
 
   // An invariant may depend on work that a node which has not recovered still has to do.
-  if (run.options.system.hasFinalChecks && nodes.length === servingNodes(run.cluster).length) {
+  const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
+  if (run.options.system.hasFinalChecks && areAllUp) {
     await runFinalChecks(run);
   }
   return outcome === 'converged' && isCaughtUp;
@@ -118,7 +119,7 @@ async function readNodes(run: Run, nodes: readonly string[]): Promise<Convergenc
   const { ending, record } = run;
   const workload = withFinalReads(run.workload, ending.kind === 'reads' ? ending.readIndexes : null);
   if (run.workloadDefinition.converges !== true || nodes.length === 0) {
-    const deadline = run.machine.deadline(run.options.recoveryTimeoutMs);
+    const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
     const isRead = await finishWorkload(workload, { nodes, clock: run.cluster.clock }, run.perform, deadline);
     return isRead ? 'converged' : 'unresponsive';
   }

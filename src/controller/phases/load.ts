@@ -175,6 +175,12 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> 
       endIfDone();
     });
     const unsubscribe = interrupt.onRequest(() => end(resolve));
+    // Virtual time costs nothing, and a script must be able to repeat the length of its load.
+    run.cluster.onCrash(() => {
+      if (run.cluster.backend !== 'sim' && run.crashes.isClusterDead) {
+        end(resolve);
+      }
+    });
     run.workloadFailure.catch((error: unknown) => end(() => reject(error)));
     faultsDone.then(
       () => {

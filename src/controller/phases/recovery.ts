@@ -14,7 +14,7 @@ import type { RecordOperation } from '../../history/operation.ts';
 import type { Completion } from '../../system/tested-node.ts';
 import { clientBugCode } from '../../workload/client-bugs.ts';
 import type { Perform, WorkloadRun } from '../../workload/workload.ts';
-import type { CrashMonitor, CrashState } from '../monitors/crash-monitor.ts';
+import { type CrashMonitor, type CrashState, survivorTimeoutMs } from '../monitors/crash-monitor.ts';
 
 const statusTimeoutMs = 2000;
 const probeIntervalMs = 100;
@@ -75,6 +75,7 @@ export async function awaitRecovery(
     recovered,
     answeredAfterMs,
     silent: unlessEmpty(probes.silent),
+    exitedMajority: options.crashes.isClusterDead ? options.crashes.exitedNodes : undefined,
     crashLooping: unlessEmpty(crashLooping),
     declining: unlessEmpty(probes.declining),
     redirecting: unlessEmpty(probes.redirecting.sort()),
@@ -162,12 +163,14 @@ class RecoveryProbes {
    * failed, or to undefined if the system has no membership changes.
    */
   async awaitMembership(): Promise<number | null | undefined> {
-    const { restoresMembership, timeoutMs, deadline } = this.#options;
+    const { restoresMembership, timeoutMs, deadline, crashes } = this.#options;
     if (!restoresMembership) {
       return undefined;
     }
     do {
-      const result = await restoreMembership(this.#cluster, timeoutMs);
+      // Nodes that have exited before may do so again, which brings the deadline forward.
+      const attemptMs = crashes.hasSeenExit ? Math.min(timeoutMs, survivorTimeoutMs) : timeoutMs;
+      const result = await restoreMembership(this.#cluster, attemptMs);
       if (result.ok) {
         return this.#elapsedMs();
       }

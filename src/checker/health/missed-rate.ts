@@ -1,0 +1,34 @@
+import { formatCount } from '../../base/format.ts';
+import type { Operation } from '../../history/operation.ts';
+import { healthyWindows, timeUnderLoad } from './healthy-windows.ts';
+
+/** Operations start at random times, so fewer than this may be halved by chance. */
+const minExpectedOperations = 50;
+
+type Period = ReturnType<typeof timeUnderLoad>;
+
+/** Returns a warning if clients started less than half of `rate` operations per second. */
+export function missedRateWarnings(history: readonly Operation[], rate: number): readonly string[] {
+  const starts = history.filter(({ type, process }) => type === 'invoke' && process !== 'nemesis');
+  const rateIn = (periods: readonly Period[]): number | null => {
+    const seconds = periods.reduce((sum, { beginNs, endNs }) => sum + endNs - beginNs, 0) / 1e9;
+    const within = starts.filter(({ time = 0 }) =>
+      periods.some(({ beginNs, endNs }) => beginNs <= time && time < endNs),
+    );
+    return seconds * rate < minExpectedOperations ? null : within.length / seconds;
+  };
+
+  const actual = rateIn([timeUnderLoad(history)]);
+  if (actual === null || actual >= rate / 2) {
+    return [];
+  }
+  // Faults are meant to block clients, so it is enough to reach the rate between them.
+  const betweenFaults = rateIn(healthyWindows(history, 0).filter(({ faults }) => faults.length === 0));
+  if (betweenFaults !== null && betweenFaults >= rate / 2) {
+    return [];
+  }
+  const made = actual < 10 ? actual.toFixed(1) : formatCount(Math.round(actual));
+  return [
+    `clients made only ${made} of ${formatCount(rate)} operations per second: raise --concurrency, or lower --rate`,
+  ];
+}
