@@ -75,7 +75,7 @@ export interface ReportInput extends RunData {
   readonly traces: ReadonlyMap<string, NodeTrace>;
   /**
    * The events that led to the first anomaly of each of the first few findings, in the order of
-   * `results.findings`.
+   * `results.findings`. An unknown verdict has no findings, but one explanation if nodes stalled.
    */
   readonly explanations: readonly Explanation[];
   readonly output: NodeOutput;

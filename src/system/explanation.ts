@@ -20,7 +20,22 @@ export interface AnomalyFocus {
   readonly operations: readonly Pair[];
   /** The indices of the invocations and completions that the anomaly cites. */
   readonly cited: ReadonlySet<number>;
+  /** Present if the anomaly is a lack of progress. */
+  readonly stall?: Stall | undefined;
 }
+
+/** A period in which nodes made no progress. Times are in nanoseconds since the run began. */
+export interface Stall {
+  readonly fromNs: number;
+  readonly untilNs: number;
+  /** The nodes that served clients, but lacked data. */
+  readonly lagging: readonly string[];
+  /** The nodes that a fault excuses. */
+  readonly faulted: readonly string[];
+}
+
+/** The reason for a stall: a sentence without a full stop, and the nodes that it is about. */
+export type StallCause = Pick<ExplanationStep, 'nodes' | 'text'>;
 
 /**
  * One step of an explanation: an event on a node, or a message between two nodes. Times are in

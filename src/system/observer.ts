@@ -3,7 +3,7 @@ import type { Clock } from '../base/ports/clock.ts';
 import type { ProtocolRule, RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
 import type { NodeStatus } from './definition.ts';
-import type { AnomalyFocus, ExplanationStep } from './explanation.ts';
+import type { AnomalyFocus, ExplanationStep, StallCause } from './explanation.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { SystemOptions } from './tuning.ts';
 
@@ -240,6 +240,8 @@ export interface TraceExplainer {
    * `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
    */
   describeConflict(operation: Pair): string;
+  /** Says why the `stall` of the focus lasted, after all events. Null if the traces do not tell. */
+  describeStall?(): StallCause | null;
   /** Called when the power returns to a node. */
   addPowerLoss?(node: string): void;
   /**

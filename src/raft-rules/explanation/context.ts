@@ -87,6 +87,9 @@ export class ExplanationContext {
         newest = other;
       }
     }
+    if (newest === node) {
+      return clause;
+    }
     return `${clause}; it still acts as leader, although ${newest.name} is leader of term ${newest.term}`;
   }
 }

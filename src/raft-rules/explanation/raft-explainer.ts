@@ -9,7 +9,7 @@
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
-import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
+import { type AnomalyFocus, type ExplanationStep, isRead, type StallCause } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
 import {
   formatTracedMembers,
@@ -24,6 +24,8 @@ import { type ClusterView, type NodeView, votingMembers } from './cluster-view.t
 import { ExplanationContext } from './context.ts';
 import { describeSplit, formatEntryRange, formatTracedEntry } from './format.ts';
 import { MessageTracker } from './messages.ts';
+import { StallActivity } from './stall-activity.ts';
+import { findStallCause } from './stall-cause.ts';
 
 /**
  * How long a node may take to start an election after receiving prevotes from a majority, in
@@ -50,6 +52,9 @@ export class RaftExplainer implements TraceExplainer {
    * yet started an election.
    */
   readonly #electableSinceNs = new Map<string, number>();
+  /** Null if the anomaly is no stall, or once that is over. */
+  #stallActivity: StallActivity | null;
+  #stallCause: StallCause | null = null;
   #nowNs = 0;
 
   /**
@@ -66,6 +71,7 @@ export class RaftExplainer implements TraceExplainer {
     this.#electionTimeoutNs = electionTimeoutMs * 1e6;
     this.#context = new ExplanationContext(view, new CitedEntries(focus));
     this.#messages = new MessageTracker(this.#context);
+    this.#stallActivity = focus.stall === undefined ? null : new StallActivity(view, focus.stall);
   }
 
   addEvent(timeNs: number, event: TraceEvent): void {
@@ -75,6 +81,10 @@ export class RaftExplainer implements TraceExplainer {
     }
     this.#nowNs = timeNs;
     this.#messages.advanceTo(timeNs);
+    if (this.#stallActivity !== null && timeNs >= this.#stallActivity.stall.untilNs) {
+      this.#endStall();
+    }
+    this.#stallActivity?.add(timeNs, event);
 
     if (event.event === 'start') {
       this.#context.startedNs.set(node.name, timeNs);
@@ -133,6 +143,19 @@ export class RaftExplainer implements TraceExplainer {
       return '';
     }
     return this.#context.describeMissingQuorum(firstCopy.index, firstCopy.term);
+  }
+
+  describeStall(): StallCause | null {
+    this.#endStall();
+    return this.#stallCause;
+  }
+
+  /** The cause must be found before later events change the view. */
+  #endStall(): void {
+    if (this.#stallActivity !== null) {
+      this.#stallCause = findStallCause(this.#stallActivity);
+      this.#stallActivity = null;
+    }
   }
 
   #isOnMajority(index: number, term: number): boolean {

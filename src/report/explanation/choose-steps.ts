@@ -43,6 +43,14 @@ export function chooseSteps(
   return { steps, cause, omitted: { messages, others: inRange.length - steps.length - messages } };
 }
 
+/** Makes a stall's step the cause. If a wrong step came before the stall, it is quoted too. */
+export function withStallCause({ steps, cause, omitted }: Explanation, stall: ExplanationStep): Explanation {
+  const step = cause?.isViolation
+    ? { ...stall, text: `${stall.text}. Earlier, ${cause.text}`, source: cause.source }
+    : stall;
+  return { steps: [...steps, step].sort((a, b) => a.timeNs - b.timeNs), cause: step, omitted };
+}
+
 /**
  * Returns the step that caused the anomaly. That is usually the first one that a correct system
  * would not take, since later ones tend to follow from it.

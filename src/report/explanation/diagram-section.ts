@@ -10,14 +10,16 @@ import { describeNoReturn, noReturnNs } from './no-return.ts';
  * selected moment.
  */
 export function diagramSection({ test, results, explanations, runSteps }: ReportInput): Html {
-  const shown = explanations.map(({ steps, cause, omitted }, index): ShownExplanation => {
-    const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
-    // Shrinking looks only at a run's first failure.
-    const point = index === 0 ? test.noReturn : undefined;
-    const noReturn = point ? { sentence: describeNoReturn(point), timeNs: noReturnNs(point) } : null;
-    const causeIndex = cause === null ? -1 : steps.indexOf(cause);
-    return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted, noReturn };
-  });
+  const shown = explanations
+    .slice(0, results.findings.length)
+    .map(({ steps, cause, omitted }, index): ShownExplanation => {
+      const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
+      // Shrinking looks only at a run's first failure.
+      const point = index === 0 ? test.noReturn : undefined;
+      const noReturn = point ? { sentence: describeNoReturn(point), timeNs: noReturnNs(point) } : null;
+      const causeIndex = cause === null ? -1 : steps.indexOf(cause);
+      return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted, noReturn };
+    });
   const data: DiagramData = { ...runSteps, nodes: machinesOf(test.options), explanations: shown };
 
   const options = shown.map(({ item, kind }) => html`<option value="${item}">What led to ${item} (${kind})</option>`);

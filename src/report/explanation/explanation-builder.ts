@@ -15,7 +15,7 @@ import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
 import type { NodeCrashValue, NodeRole } from '../../history/event-values.ts';
 import { indicesOf, type Pair } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { formatTime } from '../format.ts';
@@ -46,6 +46,7 @@ export class ExplanationBuilder {
   readonly #roles = new Map<string, NodeRole['role']>();
   #nowNs = 0;
   #isPastAnomaly = false;
+  #hasTraceGap = false;
 
   /** `createExplainer` returns undefined if the run has no traces. */
   constructor(
@@ -65,6 +66,15 @@ export class ExplanationBuilder {
   addTraceEvent(timeNs: number, event: TracedEvent): void {
     this.#nowNs = timeNs;
     this.#traceExplainer?.addEvent(timeNs, event);
+  }
+
+  markTraceGap(): void {
+    this.#hasTraceGap ||= !this.#isPastAnomaly;
+  }
+
+  /** A stall shows in what nodes do not do, so traces with a gap cannot explain it. */
+  describeStall(): StallCause | null {
+    return this.#hasTraceGap ? null : (this.#traceExplainer?.describeStall?.() ?? null);
   }
 
   /** Adds the start of a fault to the explanation. `index` is the fault's index in the results. */

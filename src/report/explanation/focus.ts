@@ -2,11 +2,12 @@
 // explainers of traces use it to tell the steps that matter from routine ones.
 
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
-import type { Anomaly, Finding } from '../../checker/verdict.ts';
+import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
 import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
+import { stallOf, stallOfUnknown } from './stall.ts';
 
 /**
  * The maximum number of an anomaly's operations in the explanation. An anomaly may cite hundreds,
@@ -42,14 +43,30 @@ export function chooseFocus(
   // In a log, no write replaces another, so the other writes to a key explain nothing.
   const related = logPositionOf(anomaly) === null ? relatedWrites(anomaly, allPairs, clientPairs) : [];
 
+  const untilNs = timestamps.length === 0 ? lastNs : Math.max(...timestamps);
+  const stall = stallOf(anomaly, operations, untilNs);
+
   return {
     anomaly,
+    stall,
     fromNs: timestamps.length === 0 ? lastNs : Math.min(...timestamps),
-    untilNs: timestamps.length === 0 ? lastNs : Math.max(...timestamps),
+    untilNs: Math.max(untilNs, stall?.untilNs ?? untilNs),
     rule,
     operations: [...related, ...clientPairs],
     cited: new Set(clientPairs.flatMap(indicesOf)),
   };
+}
+
+/** Returns the focus on the stall behind an unknown verdict, or an empty list. */
+export function unknownVerdictFocus(results: Results, operations: readonly Operation[]): AnomalyFocus[] {
+  const isUnknown = results.valid === 'unknown' && results.findings.length === 0;
+  const stall = isUnknown ? stallOfUnknown(results, operations) : undefined;
+  if (stall === undefined) {
+    return [];
+  }
+  const anomaly = { kind: 'unknown', sentence: results.summary, operations: [] };
+  const { fromNs, untilNs } = stall;
+  return [{ anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set() }];
 }
 
 /**

@@ -17,10 +17,11 @@ import { type Pair, pairOperations } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
-import { chooseSteps } from './choose-steps.ts';
+import { chooseSteps, withStallCause } from './choose-steps.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';
-import { chooseFocus, wholeRunFocus } from './focus.ts';
+import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
 import { StepSampler } from './run-steps.ts';
+import { stallStep } from './stall-step.ts';
 
 const maxExplanations = 3;
 /** An upper bound on the clock skew between real nodes, in nanoseconds. */
@@ -69,7 +70,8 @@ export async function readDiagram(
   const findings = results.findings.slice(0, maxExplanations);
   const exampleIndices = findings.flatMap(({ anomalies }) => anomalies.slice(0, 1));
   const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
-  const explained = examples.map((anomaly) => createFeed(chooseFocus(anomaly, operations, pairs)));
+  const focuses = examples.map((anomaly) => chooseFocus(anomaly, operations, pairs));
+  const explained = [...focuses, ...unknownVerdictFocus(results, operations)].map(createFeed);
   const wholeRun = createFeed(wholeRunFocus(results.findings, pairs));
   const sampler = new StepSampler(run, wholeRun.focus);
 
@@ -80,9 +82,12 @@ export async function readDiagram(
   sampler.add(wholeRun.finish({ isComplete }));
   sampler.addOperations(pairs);
   // Only the first failure has a point of no return, after which it was all but inevitable.
-  const explanations = explained.map((feed, index) =>
-    chooseSteps(feed.finish({ isComplete }), feed.focus, index === 0 ? test.noReturn : undefined),
-  );
+  const explanations = explained.map((feed, index) => {
+    const { focus, builder } = feed;
+    const explanation = chooseSteps(feed.finish({ isComplete }), focus, index === 0 ? test.noReturn : undefined);
+    const step = focus.stall && stallStep(focus.stall, operations, builder.describeStall());
+    return step ? withStallCause(explanation, step) : explanation;
+  });
   // The whole run gets the room in the page that the explanations leave.
   const explanationBytes = Buffer.byteLength(JSON.stringify(explanations));
   const sample = sampler.finish(explanationBytes);
@@ -109,9 +114,11 @@ async function feedTraces(
       return line?.timeNs ?? null;
     }
 
-    if (line.event !== null) {
-      for (const feed of feeds) {
+    for (const feed of feeds) {
+      if (line.event !== null) {
         feed.addTraceEvent(line.timeNs, line.event);
+      } else if (line.isGap) {
+        feed.builder.markTraceGap();
       }
     }
     if (line.timeNs > lastAnomalyNs) {

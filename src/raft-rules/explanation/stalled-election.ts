@@ -1,0 +1,79 @@
+import { addToList } from '../../base/multimap.ts';
+import { formatList } from '../../checker/verdict.ts';
+import type { StallCause } from '../../system/explanation.ts';
+import type { NodeView } from './cluster-view.ts';
+import type { StallActivity } from './stall-activity.ts';
+
+type Ballot = 'vote' | 'prevote';
+
+/** Says why no healthy node leads, by the example of the candidate that has the best log. */
+export function describeElections(activity: StallActivity): StallCause {
+  const { view, healthyNodes } = activity;
+  const candidates = healthyNodes.filter((node) => ballotOf(activity, node) !== null);
+  const [candidate] = candidates.sort((a, b) => compareLogs(b, a));
+  if (candidate === undefined) {
+    const nodes = healthyNodes.map(({ name }) => name);
+    const leader = healthyNodes.map((node) => heardLeader(activity, node)).find((name) => name !== undefined);
+    const situation = leader === undefined ? 'there is no leader' : `the leader ${leader} is hit by a fault`;
+    return { nodes, text: `${situation}, and no election is started by ${formatList(nodes)}` };
+  }
+
+  const ballot = ballotOf(activity, candidate)!;
+  const votersByResponse = new Map<string, string[]>();
+  for (const voter of view.nodes.filter((node) => node !== candidate)) {
+    addToList(votersByResponse, describeResponse(activity, candidate, voter, ballot), voter.name);
+  }
+  const responses = [...votersByResponse].map(([response, voters]) => `${formatList(voters)}: ${response}`);
+  const supporters = [candidate.name, ...(votersByResponse.get('granted') ?? [])];
+  const hasMajority = !candidate.isJoint && view.isMajority(supporters, candidate);
+  const outcome = hasMajority ? 'gets a majority, but never leads' : 'gets no majority';
+  const request = `${candidate.name} keeps asking for ${ballot === 'vote' ? 'votes' : 'pre-votes'}`;
+  return { nodes: [candidate.name], text: `${request} and ${outcome} (${responses.join('; ')})` };
+}
+
+/** The furthest stage that a node's campaigns reach. Null if it does not campaign. */
+function ballotOf(activity: StallActivity, node: NodeView): Ballot | null {
+  const asksFor = (ballot: Ballot): boolean =>
+    activity.view.nodes.some((peer) => activity.messages('sent', node, peer, `request-${ballot}`).length > 0);
+  return (['vote', 'prevote'] as const).find(asksFor) ?? null;
+}
+
+function describeResponse(activity: StallActivity, candidate: NodeView, voter: NodeView, ballot: Ballot): string {
+  if (activity.messages('sent', candidate, voter, `request-${ballot}`).length === 0) {
+    return 'not asked';
+  }
+  const responses = activity.messages('received', voter, candidate, ballot);
+  if (responses.length === 0) {
+    return activity.messages('received', candidate, voter).length === 0 ? 'not reached' : 'no response';
+  }
+  const refusal = responses.findLast(({ granted }) => granted !== true);
+  if (refusal === undefined) {
+    return 'granted';
+  }
+
+  const leader = heardLeader(activity, voter);
+  if (leader !== undefined) {
+    return `refused, still following ${leader}`;
+  }
+  if (compareLogs(voter, candidate) > 0) {
+    return 'refused, having a newer log but not campaigning';
+  }
+  if (refusal.term > candidate.term) {
+    return `refused, being in term ${refusal.term} while ${candidate.name} stays in term ${candidate.term}`;
+  }
+  const choice = voter.votes.get(refusal.term) ?? candidate.name;
+  return ballot === 'vote' && choice !== candidate.name
+    ? 'refused, having voted for another'
+    : `refused, although the log of ${candidate.name} is up to date`;
+}
+
+function heardLeader(activity: StallActivity, node: NodeView): string | undefined {
+  return activity.view.nodes.find((peer) => activity.messages('received', peer, node, 'append-entries').length > 0)
+    ?.name;
+}
+
+/** Positive if the first log is more up to date. The view has no term for a log that is empty. */
+function compareLogs(a: NodeView, b: NodeView): number {
+  const [termA, termB] = [a, b].map(({ log, last }) => log.get(last)?.term);
+  return termA === undefined || termB === undefined || termA === termB ? a.last - b.last : termA - termB;
+}

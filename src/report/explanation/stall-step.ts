@@ -1,0 +1,98 @@
+// Names the cause of a stall from the best evidence that a run has: crashes, then traces, then the
+// nodes' statuses. The clients' most common error completes it, or has to stand alone.
+
+import { truncateText } from '../../base/format.ts';
+import { addToList } from '../../base/multimap.ts';
+import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
+import { describeRole } from '../../checker/health/fault-coverage.ts';
+import { attemptOutcome } from '../../checker/health/progress.ts';
+import { formatList } from '../../checker/verdict.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { ExplanationStep, Stall, StallCause } from '../../system/explanation.ts';
+
+const maxErrorLength = 120;
+
+/** Returns the step that explains a stall, or null if nothing does. */
+export function stallStep(
+  stall: Stall,
+  history: readonly Operation[],
+  traced: StallCause | null,
+): ExplanationStep | null {
+  const past = history.filter(({ time = 0 }) => time <= stall.untilNs);
+  const crash = describeLastCrash(stall, past);
+  const causes = crash === null ? [traced ?? describeStatuses(stall, past), describeErrors(stall, past)] : [crash];
+  const known = causes.filter((cause) => cause !== null);
+  if (known[0] === undefined) {
+    return null;
+  }
+  const text = known.map((cause) => cause.text).join('; ');
+  return { timeNs: stall.untilNs, kind: 'event', nodes: known[0].nodes, text, priority: 1, isCited: true };
+}
+
+/** A crash early in a stall explains nothing if the node was restarted and stayed up. */
+function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operation[]): StallCause | null {
+  const { silent = {} } = eventsOf(history, 'recovery').at(-1)?.value ?? {};
+  const crashes = eventsOf(history, 'node-crash').filter(({ time = 0, value }) =>
+    value.restart === undefined ? time >= fromNs || silent[value.node]?.exited : time >= (fromNs + untilNs) / 2,
+  );
+  const last = crashes.at(-1)?.value;
+  if (last === undefined) {
+    return null;
+  }
+  const others = [...new Set(crashes.map(({ value }) => value.node))].filter((node) => node !== last.node).sort();
+  const also = others.length === 0 ? '' : `; ${formatList(others)} exited too`;
+  const external = externalCauses[last.cause ?? 'itself'];
+  const exit = external === null ? describeCrash(last).slice(0, -1) : `${last.node} is down: ${external}`;
+  return { nodes: [last.node], text: `${exit}${also}` };
+}
+
+function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly Operation[]): StallCause | null {
+  const reports = eventsOf(history, 'node-role').filter(({ value }) => !faulted.includes(value.node));
+  const latest = [...new Map(reports.map(({ value }) => [value.node, value])).values()];
+  const nodesWith = (role: string) => latest.flatMap((report) => (report.role === role ? [report.node] : [])).sort();
+  if (latest.length === 0) {
+    return null;
+  }
+
+  const silent = nodesWith('silent');
+  if (silent.length > 0) {
+    return { nodes: silent, text: `status requests to ${formatList(silent)} get no response` };
+  }
+  const leaders = nodesWith('leader');
+  const terms = new Set(reports.flatMap(({ time = 0, value }) => (time < fromNs ? [] : (value.term ?? []))));
+  const elections = terms.size > 2 ? `, and the term rises from ${Math.min(...terms)} to ${Math.max(...terms)}` : '';
+  if (leaders.length === 0) {
+    const nodes = nodesWith('follower');
+    return { nodes, text: `there is no leader among ${formatList(nodes)}${elections}` };
+  }
+
+  const leadership = `${formatList(leaders)} ${leaders.length > 1 ? 'each claim to lead' : 'leads'}${elections}`;
+  const behind = lagging.length > 0 ? lagging : Object.keys(eventsOf(history, 'commit-lag').at(-1)?.value.behind ?? {});
+  const stuck = latest.find(({ node }) => behind.includes(node));
+  return stuck === undefined
+    ? { nodes: leaders, text: leadership }
+    : { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };
+}
+
+/** Operations that began during a fault may still fail early in a stall, so those are left out. */
+function describeErrors({ fromNs, untilNs, faulted }: Stall, history: readonly Operation[]): StallCause | null {
+  // The errors of faulted nodes are expected, so they count only if there are no other nodes.
+  const ofHealthyNodes = history.filter(({ node }) => node !== undefined && !faulted.includes(node));
+  const failuresByCode = new Map<string, Operation[]>();
+  for (const operation of ofHealthyNodes.length > 0 ? ofHealthyNodes : history) {
+    const { process, time = 0, error } = operation;
+    const isLate = time >= (fromNs + untilNs) / 2;
+    if (isLate && process !== 'nemesis' && error !== undefined && attemptOutcome(operation) !== 'refused') {
+      addToList(failuresByCode, error.code, operation);
+    }
+  }
+
+  const [failures = []] = [...failuresByCode.values()].sort((a, b) => b.length - a.length);
+  const error = failures.at(-1)?.error;
+  if (error === undefined) {
+    return null;
+  }
+  const nodes = [...new Set(failures.flatMap(({ node }) => node ?? []))].sort();
+  return { nodes, text: `clients of ${formatList(nodes)} get "${truncateText(error.message, maxErrorLength)}"` };
+}

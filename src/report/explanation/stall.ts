@@ -1,0 +1,79 @@
+// A liveness failure has no single wrong step, but a period in which nothing moves. This file finds
+// that period, and stall-step.ts says why.
+
+import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/healthy-windows.ts';
+import { isLocal } from '../../checker/overview.ts';
+import type { Anomaly, Results } from '../../checker/verdict.ts';
+import { isEventStart, lastEvent } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { Stall } from '../../system/explanation.ts';
+
+/** A shorter pause may be an ordinary election. */
+const minStallNs = 2e9;
+
+/** Returns the stall that an anomaly reports, if any. `untilNs` is its last operation's time. */
+export function stallOf(
+  { kind, nodes = [], details }: Anomaly,
+  history: readonly Operation[],
+  untilNs: number,
+): Stall | undefined {
+  if (kind === 'no-progress') {
+    const fromNs = Number(details?.['beginNs']);
+    const window = healthyWindows(history, 0).findLast(({ beginNs }) => beginNs <= fromNs);
+    return { fromNs, untilNs: Number(details?.['endNs']), lagging: [], faulted: [...(window?.hit ?? [])] };
+  }
+  const isAfterFaults = ['no-recovery', 'not-converged', 'not-resumed'].includes(kind);
+  return isAfterFaults ? stallAfterFaults(history, untilNs, kind === 'not-converged' ? nodes : []) : undefined;
+}
+
+/**
+ * Returns the stall behind an unknown verdict. There is none if, for example, a checker ran out of
+ * time, which its own reason explains.
+ */
+export function stallOfUnknown({ checkers }: Results, history: readonly Operation[]): Stall | undefined {
+  const recovery = lastEvent(history, 'recovery');
+  if (recovery === undefined || lastEvent(history, 'stopped') !== undefined) {
+    return undefined;
+  }
+  const convergence = lastEvent(history, 'convergence');
+  const failedWait = [
+    recovery.value.recovered && recovery.value.declining === undefined ? undefined : recovery,
+    convergence?.value === 'converged' ? undefined : convergence,
+    lastEvent(history, 'commit-lag'),
+    lastEvent(history, 'unread-after-restart'),
+  ].find((event) => event !== undefined);
+  if (failedWait !== undefined) {
+    return stallAfterFaults(history, failedWait.time ?? 0, []);
+  }
+  if (checkers['progress']?.valid !== 'unknown') {
+    return undefined;
+  }
+
+  const pauses = healthyWindows(history, minStallNs).flatMap((window) => pausesIn(window, history));
+  const [longest] = pauses.sort((a, b) => b.untilNs - b.fromNs - (a.untilNs - a.fromNs));
+  // Without such a pause, no node can be blamed, and only the clients' errors tell something.
+  const { beginNs, endNs } = timeUnderLoad(history);
+  const allNodes = Object.keys(recovery.value.answeredAfterMs);
+  return longest ?? { fromNs: beginNs, untilNs: endNs, lagging: [], faulted: allNodes };
+}
+
+function stallAfterFaults(
+  history: readonly Operation[],
+  untilNs: number,
+  lagging: readonly string[],
+): Stall | undefined {
+  const start = history.findLast(
+    (operation) => isEventStart(operation, 'recovery') && (operation.time ?? 0) <= untilNs,
+  );
+  return start && { fromNs: start.time ?? 0, untilNs, lagging, faulted: [] };
+}
+
+function pausesIn({ beginNs, endNs, hit }: HealthyWindow, history: readonly Operation[]): Stall[] {
+  const successTimes = history
+    .filter((operation) => operation.type === 'ok' && !isLocal(operation))
+    .map(({ time = 0 }) => time)
+    .filter((time) => time > beginNs && time < endNs);
+  return [...successTimes, endNs]
+    .map((untilNs, index) => ({ fromNs: successTimes[index - 1] ?? beginNs, untilNs, lagging: [], faulted: [...hit] }))
+    .filter(({ fromNs, untilNs }) => untilNs - fromNs >= minStallNs);
+}
