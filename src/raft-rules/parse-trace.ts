@@ -49,21 +49,22 @@ function isTraceEvent(value: unknown): value is TraceEvent {
   if (!isRecord(value) || !isNumber(value['time']) || !isNumber(value['boot'])) {
     return false;
   }
-  const schema = eventSchemas.get(value['event']);
+  // Most lines are messages, for which a schema would cost half as much again as parsing them.
+  const { event, id, from, to, kind, term } = value;
+  if (event === 'send' || event === 'receive' || event === 'drop') {
+    return [id, from, to, kind].every((field) => typeof field === 'string') && isNumber(term);
+  }
+  const schema = eventSchemas.get(event);
   return schema !== undefined && v.is(schema, value);
 }
 
 const number = v.custom<number>(isNumber);
 const members = v.array(v.object({ id: v.string(), role: v.string() }));
-const message = v.object({ id: v.string(), from: v.string(), to: v.string(), kind: v.string(), term: number });
 const logEntry = v.object({ term: number, summary: v.string(), members: v.optional(members) });
 
-/** The fields of each event. Traces are long, and `v.variant` would try the events one by one. */
+/** The fields of other events. Traces are long, and `v.variant` would try them one by one. */
 const eventSchemas: ReadonlyMap<unknown, v.GenericSchema> = new Map<TraceEvent['event'], v.GenericSchema>([
   ['start', v.object({})],
-  ['send', message],
-  ['receive', message],
-  ['drop', message],
   [
     'recovered',
     v.object({

@@ -4,7 +4,7 @@ import { describeEffect } from '../checker/health/faults.ts';
 import { describeImpact, describeOutage } from '../checker/health/outages.ts';
 import { checkMarks, checkOutcome, type Results } from '../checker/verdict.ts';
 import type { Explanation } from '../system/explanation.ts';
-import { findingFacts } from './finding-facts.ts';
+import { describeCause, findingFacts } from './finding-facts.ts';
 import { faultPeriod } from './format.ts';
 import type { RunData } from './input.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from './markdown.ts';
@@ -22,7 +22,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
   const { workload, system } = test.options;
   const parts = [
     verdictHeading(results.valid, `${workload.name} on ${system.name}`),
-    ...(results.valid === 'unknown' ? [escapeMarkdown(results.summary)] : []),
+    ...(results.valid === 'unknown' ? unknownReasons(results, explanations[0]) : []),
     escapeMarkdown(runFacts(run).join(' · ')),
     ...findings(run, explanations),
     ...list('### Checks', checks(results)),
@@ -33,6 +33,11 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     `### Run it again\n\n${codeBlock(test.command)}`,
   ];
   return `${parts.join('\n\n')}\n`;
+}
+
+function unknownReasons({ summary }: Results, explanation: Explanation | undefined): string[] {
+  const cause = describeCause(explanation);
+  return [escapeMarkdown(summary), ...(cause === undefined ? [] : [`**Cause**: ${escapeMarkdown(cause)}`])];
 }
 
 function runFacts({ test, results }: RunData): string[] {

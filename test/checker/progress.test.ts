@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { checkRunSanity } from '../../src/checker/analyze.ts';
 import { checkProgress } from '../../src/checker/health/progress.ts';
+import { recordEvent } from '../../src/history/events.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 const one = { reach: { hit: ['n1'], nodeCount: 5 } };
@@ -47,7 +48,7 @@ describe('no-progress', () => {
   });
 
   test('a killed majority may take time to start, but only until it has served clients', () => {
-    const all = { leavesQuorum: false, reach: { hit: ['n1', 'n2'], nodeCount: 2 } };
+    const all = { leavesQuorum: false, reach: { hit: ['db1', 'db2'], nodeCount: 2 } };
     const healed = (fault: string) => new NemesisScript().success().start(fault, all).at(1).stop(fault);
     const verdict = (script: NemesisScript, startMs: number) =>
       checkProgress(deniedFrom(script, 3, 12).success().history, 3000, undefined, startMs).valid;
@@ -57,6 +58,40 @@ describe('no-progress', () => {
     const served = healed('kill-1').at(2);
     served.record({ process: served.begin('read', 'api'), type: 'ok', f: 'read', node: 'api' });
     expect(verdict(served, 20_000)).toBe(false);
+  });
+
+  describe.each(['kill-1', 'disk-1'])('a node that %s has restarted', (fault) => {
+    /** The majority needs n2 from 4 s on. Nothing succeeds until 14 s. */
+    const verdict = (respondsAt: number, startMs = 20_000) => {
+      const script = new NemesisScript().success().start(fault, { reach: { hit: ['n2'], nodeCount: 5 } });
+      const report = (role: 'silent' | 'follower') =>
+        recordEvent((operation) => script.record(operation), 'node-role', { node: 'n2', role, term: null });
+      report('silent');
+      script
+        .at(2)
+        .success()
+        .start('partition-1', { reach: { hit: ['n1', 'n5'], nodeCount: 5 } });
+      deniedFrom(script.at(4).stop(fault), 4, respondsAt);
+      report('follower');
+      deniedFrom(script, respondsAt, 14).stop('partition-1').success();
+      return checkProgress(script.history, 3000, undefined, startMs).valid;
+    };
+
+    test('is down until it responds', () => expect(verdict(13)).toBe(true));
+    test('is healthy once it has responded', () => expect(verdict(6)).toBe(false));
+    test('may not start forever', () => expect(verdict(13, 1000)).toBe(false));
+  });
+
+  test('operations that succeeded after the outage are not said to have failed', () => {
+    const script = new NemesisScript().success();
+    for (const process of ['n2', 'n3', 'n4'].map((node) => script.begin('broadcast', node))) {
+      script
+        .at(6 + process)
+        .success()
+        .at(6.5 + process)
+        .end(process, 'ok');
+    }
+    expect(checkProgress(script.history).anomalies[0]?.sentence).toContain('only afterwards');
   });
 
   test.each([

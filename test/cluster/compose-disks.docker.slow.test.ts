@@ -11,7 +11,7 @@ import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { baseImage } from '../../src/cluster/docker/images/base-image.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
-import { store, storeProgram } from './disk-store.ts';
+import { store, storeProgram, withPidFile } from './disk-store.ts';
 import { containerOf, leftovers, log, newRunId, until } from './docker-support.ts';
 
 const canRun = (await needsDocker()) && needsProgram('docker-compose', 'version');
@@ -38,7 +38,8 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
     const { reference: image } = await baseImage((await connectEngine()).docker, process.env, log);
     // The entrypoint has a variable that is not meant for docker-compose.
     const db = { image, user: 'nobody', entrypoint: ['sh', '-c', 'exec node -e "$$0"'], command: [storeProgram] };
-    const services = { db, web: { ...db, scale: 2 } };
+    const wrapped = { ...db, entrypoint: ['sh', '-c', withPidFile.split('$').join('$$')] };
+    const services = { db, wrapped, web: { ...db, scale: 2 } };
     writeFileSync(join(directory, 'docker-compose.yml'), JSON.stringify({ version: '2.4', services }));
     await shell(`docker-compose -p ${project} up -d`);
   }, 180_000);
@@ -52,6 +53,28 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
     await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow(
       'replicas (web-1 and web-2) cannot be intercepted',
     );
+  });
+
+  it('leave no zombie after a kill, with or without the sidecar', async () => {
+    const survivesKill = async (diskFaultsEnabled: boolean) => {
+      const nodes = ['wrapped'];
+      const system = { ...store, image: { compose: project, services: nodes } };
+      const cluster = new DockerCluster({ runId, nodes, seed: 1 }, { log, system, diskFaultsEnabled });
+      try {
+        await cluster.start();
+        await cluster.kill('wrapped');
+        await cluster.restart('wrapped');
+        const node = new TestedNode('wrapped', cluster, 1000);
+        expect(await until('it answers', 30_000, () => node.get<string>('/replace/a'))).toBe('a');
+      } finally {
+        await cluster.stop();
+      }
+    };
+
+    await survivesKill(false);
+    const error = (await survivesKill(true).catch((thrown: unknown) => thrown)) as ChaosError;
+    await shell(`${error.remedy?.split('\n')[1]} --timeout 0`);
+    await survivesKill(true);
   });
 
   it('work after the restart command that the error suggests', async () => {

@@ -28,3 +28,7 @@ export const store: SystemDefinition = {
   port: 8080,
   clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
 };
+
+/** A wrapper for the program in `$0`. Like `pg_ctl`, it fails if its last child exists. */
+export const withPidFile = `kill -0 "$(cat /tmp/pid)" && echo already running && exit 1
+  node -e "$0" & echo $! > /tmp/pid; sync /tmp/pid /tmp; wait`;

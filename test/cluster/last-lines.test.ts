@@ -46,3 +46,12 @@ it('finds a panic of Rust before 1.73, and keeps what was printed last', () => {
   const panic = "thread 'main' panicked at 'torn tail', src/main.rs:2:5";
   expect(causeOf(`starting\n${panic}\nnote: run with \`RUST_BACKTRACE=1\`\nexiting\n`)).toBe(`${panic}; exiting`);
 });
+
+it('quotes the errors that a server logged before the notes of its shutdown', () => {
+  const log = (text: string) => `2026-12-29  3:00:01 0 ${text}\n`;
+  const errors = log('[ERROR] WSREP: State transfer failed') + log('[ERROR] Aborting');
+  const cause = '[ERROR] WSREP: State transfer failed; [ERROR] Aborting';
+  expect(causeOf(errors + log('[Note] WSREP: closing').repeat(30))).toBe(cause);
+  expect(causeOf(`${errors}out of memory`)).toBe(`${cause}; out of memory`);
+  expect(causeOf(errors + log('[Note] serving').repeat(200))).toMatch(/\[Note\] serving$/);
+});

@@ -62,7 +62,8 @@ const stuck: Replica = () => ({ length: 20 });
 
 describe.for(['broadcast', 'unique-ids'])('under %s, a replica', (workload) => {
   it('that is stuck is named once, after one timeout, and has not recovered', async () => {
-    const { anomalies, checkers, seconds } = await run(workload, stuck);
+    const { anomalies, checkers, seconds, cause } = await run(workload, stuck);
+    expect(cause).toMatch(/^n3 stays behind .* n1 leads/);
     expect(anomalies).toMatchObject([{ kind: 'not-converged', nodes: ['n3'] }]);
     expect(checkers['recovery']?.valid).toBe(false);
     expect(seconds).toBeLessThan(45);
@@ -80,12 +81,13 @@ describe.for(['broadcast', 'unique-ids'])('under %s, a replica', (workload) => {
 it('does not blame a replica on a starved machine', async () => {
   let lostMs = 0;
   const spy = vi.spyOn(LoadMonitor.prototype, 'lostMs', 'get').mockImplementation(() => lostMs);
-  const { valid, summary } = await run('broadcast', (seconds) => {
+  const { valid, summary, cause } = await run('broadcast', (seconds) => {
     lostMs = 900 * seconds;
     return stuck(seconds);
   }).finally(() => spy.mockRestore());
   expect(valid).toBe('unknown');
   expect(summary).toContain('overloaded');
+  expect(cause).toMatch(/^n3 stays behind/);
 });
 
 it('waits for a replica that restarts and slowly replays its log', async () => {
@@ -101,7 +103,8 @@ it('reads a message that commits during the final reads on all nodes', async () 
 });
 
 it('does not wait again for a node that did not recover', async () => {
-  const { anomalies, seconds } = await run('broadcast', (now) => (now < 0.5 ? stuck(now) : 'down'));
+  const { anomalies, seconds, cause } = await run('broadcast', (now) => (now < 0.5 ? stuck(now) : 'down'));
+  expect(cause).toMatch(/status requests to n3 .* clients of n3 get "down"/);
   expect(anomalies).toMatchObject([{ kind: 'no-recovery', nodes: ['n3'] }]);
   expect(seconds).toBeLessThan(35);
 });

@@ -120,6 +120,17 @@ export async function awaitCommitIndexes(run: Run, nodes: readonly string[]): Pr
   return outcome === 'converged';
 }
 
+/** Records which nodes are behind, after the final reads have waited for them without a verdict. */
+export async function recordCommitLag(run: Run, nodes: readonly string[], outcome: ConvergenceOutcome): Promise<void> {
+  const indexes = await fetchCommitIndexes(run, nodes);
+  const goal = Math.max(...indexes.values());
+  const behind = [...indexes].filter(([, index]) => index < goal);
+  if (behind.length > 0) {
+    const timeoutMs = convergenceTimeoutMsOf(run.options);
+    recordEvent(run.record, 'commit-lag', { outcome, timeoutMs, goal, behind: Object.fromEntries(behind) });
+  }
+}
+
 /** Leaves out the nodes that do not respond, or report no commit index. */
 async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {
   const statuses = await Promise.all(nodes.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));

@@ -8,7 +8,7 @@ import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { finishWorkload } from '../../workload/final-reads.ts';
 import type { WorkloadRun } from '../../workload/workload.ts';
 import type { Run } from '../run-state.ts';
-import { awaitCommitIndexes, awaitConvergence } from './convergence.ts';
+import { awaitCommitIndexes, awaitConvergence, recordCommitLag } from './convergence.ts';
 import { runFinalChecks } from './final-checks.ts';
 import { awaitRecovery } from './recovery.ts';
 /** Ends the load, and waits for the cluster to recover. Resolves to the nodes that did. */
@@ -42,7 +42,7 @@ export async function readFinalState(run: Run, nodes: readonly string[]): Promis
   }
 
   const { quietTimeMs = 0 } = run.options;
-  if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested) {
+  if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested && !run.crashes.isClusterDead) {
     context.onPhase('quiet time');
     const sleeper = cancellableSleep(cluster.clock);
     const unsubscribe = interrupt.onRequest(() => sleeper.cancel());
@@ -105,6 +105,9 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
   // If the reads have already waited for a replica in vain, a second wait would add nothing.
   const hasWaitedInVain = outcome !== 'converged' && outcome !== 'unresponsive';
   const isCaughtUp = !hasWaitedInVain && (await awaitCommitIndexes(run, nodes));
+  if (outcome === 'overloaded' || outcome === 'progressing') {
+    await recordCommitLag(run, nodes, outcome);
+  }
 
   // An invariant may depend on work that a node which has not recovered still has to do.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;

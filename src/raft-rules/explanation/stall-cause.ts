@@ -129,11 +129,16 @@ function describeService(activity: StallActivity, leader: NodeView): StallCause 
     const text = `${name} has committed all ${commit} entries, but does not apply or serve them all`;
     return commit >= leader.commit ? { nodes: [name], text } : null;
   }
-  if (leader.last > activity.before(leader).last) {
+
+  // Traces do not show clients, so only forwarded requests prove that the leader has work.
+  const hasRequests = activity.healthyNodes.some(
+    (node) => activity.messages('received', node, leader, 'forward').length > 0,
+  );
+  if (leader.last > activity.before(leader).last || !(hasRequests || leader.isJoint)) {
     return null;
   }
   const problem = leader.isJoint
     ? 'does not leave its joint configuration'
-    : `appends nothing after entry ${leader.last}`;
+    : `appends none of the requests that it gets after entry ${leader.last}`;
   return { nodes: [leader.name], text: `the leader ${leader.name} has committed its whole log, but ${problem}` };
 }

@@ -72,7 +72,7 @@ function heardLeader(activity: StallActivity, node: NodeView): string | undefine
     ?.name;
 }
 
-/** Positive if the first log is more up to date. The view has no term for a log that is empty. */
+/** Positive if the first log is more up to date. The view lacks the terms of a snapshot. */
 function compareLogs(a: NodeView, b: NodeView): number {
   const [termA, termB] = [a, b].map(({ log, last }) => log.get(last)?.term);
   return termA === undefined || termB === undefined || termA === termB ? a.last - b.last : termA - termB;

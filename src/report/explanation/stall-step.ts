@@ -70,9 +70,10 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
   const leadership = `${formatList(leaders)} ${leaders.length > 1 ? 'each claim to lead' : 'leads'}${elections}`;
   const behind = lagging.length > 0 ? lagging : Object.keys(eventsOf(history, 'commit-lag').at(-1)?.value.behind ?? {});
   const stuck = latest.find(({ node }) => behind.includes(node));
-  return stuck === undefined
-    ? { nodes: leaders, text: leadership }
-    : { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };
+  if (stuck !== undefined) {
+    return { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };
+  }
+  return leaders.length > 1 || elections !== '' ? { nodes: leaders, text: leadership } : null;
 }
 
 /** Operations that began during a fault may still fail early in a stall, so those are left out. */

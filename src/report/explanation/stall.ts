@@ -38,8 +38,8 @@ export function stallOfUnknown({ checkers }: Results, history: readonly Operatio
   const convergence = lastEvent(history, 'convergence');
   const failedWait = [
     recovery.value.recovered && recovery.value.declining === undefined ? undefined : recovery,
-    convergence?.value === 'converged' ? undefined : convergence,
     lastEvent(history, 'commit-lag'),
+    convergence?.value === 'converged' ? undefined : convergence,
     lastEvent(history, 'unread-after-restart'),
   ].find((event) => event !== undefined);
   if (failedWait !== undefined) {
