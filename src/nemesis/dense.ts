@@ -12,7 +12,6 @@
 import { type CancellableSleep, cancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
-import { network } from './faults/network.ts';
 import { injectAndHeal } from './inject.ts';
 import type { ChosenFault, Fault, Nemesis, RecurringSchedule } from './nemesis.ts';
 import type { FaultDeps, RunningNemesis } from './ports.ts';
@@ -34,6 +33,9 @@ const endMarginMs = 2;
 
 /** The chances that a step triggers a fault. A run draws one for each kind of step. */
 const triggerChances = [0, 0, 0.2, 0.6, 0.6];
+/** Only an earlier fault leads to these steps, so a run has few of them, and must not waste one. */
+const repairSteps: readonly DenseStepKind[] = ['truncation', 'catch-up', 'install'];
+const repairTriggerChances = [0, 0.6, 1];
 /** The chance that a fault aims at the acting node, and otherwise that it aims at the leader. */
 const aimChance = 0.6;
 /** The chance that a fault goes ahead although no majority would be left. */
@@ -74,16 +76,17 @@ export class DenseScheduler implements RunningNemesis {
 
   constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, settings: DenseSettings) {
     const sources = nemeses.map((nemesis) => ({ ...nemesis, faultCount: 0, activeFaults: new Set<Fault>() }));
-    this.#faultSources = sources.filter(({ nemesis }) => !nemesis.isPlannedChange && nemesis.name !== network.name);
-    this.#linkSources = sources.filter(({ nemesis }) => nemesis.name === network.name);
-    this.#changeSources = sources.filter(({ nemesis }) => nemesis.isPlannedChange);
+    this.#faultSources = sources.filter(({ nemesis }) => nemesis.impact === 'outage');
+    this.#linkSources = sources.filter(({ nemesis }) => nemesis.impact === 'degradation');
+    this.#changeSources = sources.filter(({ nemesis }) => nemesis.impact === 'planned-change');
     this.#ports = ports;
     this.#settings = settings;
     this.#random = settings.random;
     this.#sleeper = cancellableSleep(ports.cluster.clock);
     this.#beginNs = ports.cluster.clock.nowNs();
     for (const kind of denseStepKinds) {
-      this.#triggers.set(kind, { chance: this.#random.pick(triggerChances), stepCount: 0 });
+      const chance = this.#random.pick(repairSteps.includes(kind) ? repairTriggerChances : triggerChances);
+      this.#triggers.set(kind, { chance, stepCount: 0 });
     }
   }
 
@@ -119,32 +122,32 @@ export class DenseScheduler implements RunningNemesis {
     return Math.max(endMarginMs / 2, source.faultCount === 0 ? remainingMs / 2 : remainingMs);
   }
 
-  #onStep({ kind, node }: TriggerStep): void {
-    const trigger = this.#triggers.get(kind)!;
+  #onStep(step: TriggerStep): void {
+    const trigger = this.#triggers.get(step.kind)!;
     trigger.stepCount++;
     // Without this, frequent steps such as syncs would leave no room for faults at rare ones.
     const rarity = Math.min(1, (1 + this.#elapsedMs() / this.#toMs(minMeanStepGap)) / trigger.stepCount);
 
     for (const sources of [this.#faultSources, this.#changeSources, this.#linkSources]) {
       if (sources.length > 0 && this.#random.fraction() < trigger.chance * rarity) {
-        this.#startAttempt(sources, node);
+        this.#startAttempt(sources, step);
       }
     }
   }
 
-  #startAttempt(sources: readonly Source[], actor: string | null): void {
-    const attempt = this.#attempt(sources, actor);
+  #startAttempt(sources: readonly Source[], step: TriggerStep | null): void {
+    const attempt = this.#attempt(sources, step);
     this.#attempts.push(attempt);
     // This ends the timers, so that `run` gets to report the error.
     attempt.catch(() => this.stop());
   }
 
-  /** Injects and heals a fault, if there is room for one. `actor` has just taken a step. */
-  async #attempt(sources: readonly Source[], actor: string | null): Promise<void> {
+  /** Injects and heals a fault, if there is room for one. `step` has triggered it. */
+  async #attempt(sources: readonly Source[], step: TriggerStep | null): Promise<void> {
     const random = this.#random;
     // Short delays are favored. None is zero, or a replay could put the fault before its step.
     const delay = maxStepDelay * random.fraction() * random.fraction() * random.fraction();
-    const delayMs = 0.001 + (actor === null ? 0 : this.#toMs(delay));
+    const delayMs = 0.001 + (step === null ? 0 : this.#toMs(delay));
     if (sources.every((source) => this.#remainingMs(source) < delayMs)) {
       return;
     }
@@ -156,16 +159,16 @@ export class DenseScheduler implements RunningNemesis {
     }
     const unused = ready.filter(({ faultCount }) => faultCount === 0);
     const source = random.pick(unused.length > 0 ? unused : ready);
-    const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(actor), source.faultCount + 1);
+    const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(step), source.faultCount + 1);
 
     // Another attempt may have got ahead while this one was choosing.
-    if (this.#isReady(source) && (sources !== this.#faultSources || this.#admits(source, chosen.fault, actor))) {
+    if (this.#isReady(source) && (sources !== this.#faultSources || this.#admits(source, chosen.fault, step))) {
       await this.#runFault(source, chosen);
     }
   }
 
-  #aim(actor: string | null): string {
-    for (const node of [actor, this.#settings.steps.leader()]) {
+  #aim(step: TriggerStep | null): string {
+    for (const node of [step?.node ?? null, this.#settings.steps.leader()]) {
       if (node !== null && this.#random.fraction() < aimChance) {
         return node;
       }
@@ -174,10 +177,10 @@ export class DenseScheduler implements RunningNemesis {
   }
 
   /** Decides whether a fault may join those that are active. */
-  #admits(source: Source, fault: Fault, actor: string | null): boolean {
+  #admits(source: Source, fault: Fault, step: TriggerStep | null): boolean {
     const allHit = this.#faultSources.flatMap(nodesHitBy);
     // A node that is hit already may be down, so another fault would be wasted. The actor is up.
-    const taken = [...nodesHitBy(source), ...allHit.filter((node) => node !== actor)];
+    const taken = [...nodesHitBy(source), ...allHit.filter((node) => node !== step?.node)];
     if (fault.hit.some((node) => taken.includes(node))) {
       return false;
     }
@@ -185,12 +188,13 @@ export class DenseScheduler implements RunningNemesis {
     const keepsMajority = fault.leavesQuorum && leavesQuorum(this.#ports.cluster, [...allHit, ...fault.hit]);
     // Some nemeses never leave a majority, such as those with `target=all`.
     const isOverdue = source.faultCount === 0 && allHit.length === 0;
-    return keepsMajority || isOverdue || this.#random.fraction() < outageChance;
+    const interruptsRepair = step !== null && repairSteps.includes(step.kind);
+    return keepsMajority || isOverdue || interruptsRepair || this.#random.fraction() < outageChance;
   }
 
   async #runFault(source: Source, chosen: ChosenFault): Promise<void> {
     const { name, nemesis, schedule, activeFaults } = source;
-    const typical = this.#random.pick(nemesis.isPlannedChange ? changeDurations : faultDurations);
+    const typical = this.#random.pick(nemesis.impact === 'planned-change' ? changeDurations : faultDurations);
     const durationMs = Math.min(schedule.forMs, this.#toMs(typical * (0.5 + this.#random.fraction())));
     const leader = this.#ports.cluster.inspectLeader?.();
 

@@ -19,7 +19,7 @@ import type { StepKind } from '../system/observer.ts';
 export interface Nemesis {
   readonly name: string;
   readonly schedule: Schedule;
-  readonly isPlannedChange: boolean;
+  readonly impact: Impact;
   /**
    * Chooses the next fault. `first` is the node to target first, and defaults to one of the nodes
    * hit least often.
@@ -29,6 +29,12 @@ export interface Nemesis {
   readonly sequence?: FaultSequence | undefined;
   readonly createFault: NemesisKind['createFault'];
 }
+
+/**
+ * An `outage` may stop the nodes that it hits, and a `degradation` only slows them down. A
+ * `planned-change` is an operator's procedure, of which a cluster goes through one at a time.
+ */
+export type Impact = 'outage' | 'degradation' | 'planned-change';
 
 /** Injects and heals several faults that depend on each other. */
 export type FaultSequence = (round: Round) => Promise<void>;
@@ -168,10 +174,8 @@ export interface NemesisKind {
   readonly options: Readonly<Record<string, string>>;
   /** Whether the nemesis needs more than one node. */
   readonly needsMultipleNodes?: true;
-  /**
-   * Whether its faults are an operator's procedures, which a cluster goes through one at a time.
-   */
-  readonly isPlannedChange?: true;
+  /** Defaults to `outage`. */
+  readonly impact?: Impact;
   /**
    * Parses the options and returns a function that chooses targets. Throws a UsageError for an
    * invalid value.

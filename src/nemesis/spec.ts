@@ -137,7 +137,7 @@ export function createNemesis(
     schedule,
     choose,
     sequence,
-    isPlannedChange: kind.isPlannedChange === true,
+    impact: kind.impact ?? 'outage',
     createFault: kind.createFault,
   };
 }

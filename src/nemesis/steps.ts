@@ -96,6 +96,8 @@ const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current
   elected: (before, current) => current.isLeader && (!before.isLeader || current.term !== before.term),
   append: (before, current) => (current.lastIndex ?? 0) > (before.lastIndex ?? Number.POSITIVE_INFINITY),
   truncation: (before, current) => (current.lastIndex ?? Number.POSITIVE_INFINITY) < (before.lastIndex ?? 0),
+  // Polls cannot tell this from `catch-up`.
+  install: () => false,
   sync: () => false,
 };
 

@@ -29,6 +29,10 @@ export const raftOptions = {
     default: `${defaultTiming.electionTimeoutMs.join('ms..')}ms`,
   },
   heartbeat: { summary: "the interval of a leader's heartbeats", default: `${defaultTiming.heartbeatIntervalMs}ms` },
+  'request-timeout': {
+    summary: "how long a node works on a client's request; auto is 4s, or less with short election timeouts",
+    default: 'auto',
+  },
   'lease-clock-drift': {
     summary: 'enables lease reads, given that clocks drift by less than this fraction, such as 0.1',
     default: 'none',
@@ -58,7 +62,7 @@ export type RaftSettings = Pick<
 
 // Built once, because a swarm parses the options many times for each run that it draws.
 const snapshotEveryType = integerType(1, 1e9);
-const heartbeatType = durationType(1);
+const intervalType = durationType(1);
 const clockDriftType = numberType(0, 1);
 const applicationType = choiceType(applications);
 const paddingType = integerType(0, maxPaddingBytes);
@@ -75,7 +79,8 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     bug: rawValue('bug') === 'none' ? null : rawValue('bug'),
     timing: {
       electionTimeoutMs: parse('election-timeout', durationRangeType),
-      heartbeatIntervalMs: parse('heartbeat', heartbeatType),
+      heartbeatIntervalMs: parse('heartbeat', intervalType),
+      requestTimeoutMs: rawValue('request-timeout') === 'auto' ? undefined : parse('request-timeout', intervalType),
       leaseClockDrift: hasLeases ? parse('lease-clock-drift', clockDriftType) : undefined,
     },
     application: parse('application', applicationType),
@@ -122,7 +127,7 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
 
 /** Checks that heartbeats, leases and election timeouts fit each other. */
 function validateTiming(timing: NodeTiming): void {
-  const { heartbeatIntervalMs, leaseClockDrift = 0 } = timing;
+  const { heartbeatIntervalMs, requestTimeoutMs, leaseClockDrift = 0 } = timing;
   const [minMs, maxMs] = timing.electionTimeoutMs;
   const election = formatElectionOption(timing);
 
@@ -136,6 +141,12 @@ function validateTiming(timing: NodeTiming): void {
     throw badOption(
       `lease-clock-drift=${leaseClockDrift} with ${election}: leases would expire before the next heartbeat renews them`,
       'Use a smaller fraction, such as 0.1.',
+    );
+  }
+  if (requestTimeoutMs !== undefined && requestTimeoutMs < minMs) {
+    throw badOption(
+      `request-timeout=${requestTimeoutMs}ms with ${election}: requests could time out without any fault`,
+      'Use at least the minimum election timeout.',
     );
   }
   if (maxMs - minMs < minElectionSpreadMs) {

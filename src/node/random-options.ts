@@ -34,6 +34,7 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
   // The other options are left out where they have their default values.
   const options: Record<string, string> = {
     ...randomLeases(random.fork('leases'), nemeses),
+    ...randomRequestTimeout(random.fork('request timeout'), run),
     'snapshot-every': String(snapshotEvery ?? 'never'),
   };
   if (limits !== '') {
@@ -46,6 +47,19 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
     options['padding'] = String(paddingBytes);
   }
   return options;
+}
+
+/**
+ * Dense partitions and pauses end long before the usual timeout, so only impatient callers ever give
+ * up. After a single fault, only patient ones are still waiting when the cluster must serve again.
+ */
+function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo): SystemOptions {
+  const [minElectionMs] = raftSettings(options).timing.electionTimeoutMs;
+  const silences = nemeses.filter(({ name }) => name === 'partition' || name === 'pause');
+  if (hasDenseFaults(silences) && random.integer(1, 2) === 1) {
+    return { 'request-timeout': `${2 * minElectionMs}ms` };
+  }
+  return nemeses.some((nemesis) => 'at' in nemesis.options) ? { 'request-timeout': `${30 * minElectionMs}ms` } : {};
 }
 
 /**
@@ -146,7 +160,7 @@ function randomLimits(
   ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * inFlight);
 
   // The snapshots of a dense run are small, and should still take several chunks, but not hundreds.
-  const denseChunkBytes = [40, 150].map((bytes) => bytes + 3 * paddingBytes);
+  const denseChunkBytes = [16, 40, 150].map((bytes) => bytes + paddingBytes / 10);
   const limits = {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     chunkBytes: random.pick(hasDenseFaults(nemeses) ? denseChunkBytes : [500, 5000]),

@@ -17,6 +17,9 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
       if (kind !== null) {
         onStep({ kind, node, commitIndex: after.commitIndex });
       }
+      if (kind === 'install') {
+        onStep({ kind: 'catch-up', node });
+      }
     },
     onMessage: (event, from, to, message, id) => {
       trace.onMessage(event, from, to, message, id);
@@ -31,7 +34,7 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
 function stepBetween(before: State, after: State): DenseStepKind | null {
   if (after.snapshot !== before.snapshot) {
     const isFromLeader = after.logStart.index > before.commitIndex;
-    return isFromLeader ? 'catch-up' : 'snapshot';
+    return isFromLeader ? 'install' : 'snapshot';
   }
   if (isChanging(after) && !isChanging(before)) {
     return 'config-change';

@@ -123,6 +123,27 @@ export function checkRejectedNotDelivered(node: string, isRejected: boolean): Ve
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
+/** Checks that requests whose callers have given up leak no memory. No response may ever come. */
+export function checkAbandonedForgotten(
+  node: string,
+  abandoned: readonly number[],
+  tracked: ReadonlySet<number>,
+): Verdict {
+  if (!abandoned.some((requestId) => tracked.has(requestId))) {
+    return null;
+  }
+  return { rule: 'stuck-request', nodes: [node], sentence: `${node} keeps a request whose caller has given up` };
+}
+
+/** Checks that a failure is called definite only if that holds for every attempt. */
+export function checkDefiniteFailure(node: string, hasUncertainAttempt: boolean): Verdict {
+  if (!hasUncertainAttempt) {
+    return null;
+  }
+  const sentence = `${node} reports a definite failure for a message, although an earlier attempt may take effect`;
+  return { rule: 'premature-ack', nodes: [node], sentence };
+}
+
 /**
  * Checks that a node discards messages only after its application has saved them, either in a
  * complete snapshot or in its own database.

@@ -422,6 +422,19 @@ export function checkSingleConfigChange(node: string, term: number, uncommitted:
 }
 
 /**
+ * Checks that a node uses the latest configuration in its log (dissertation, section 4.1). Both
+ * arguments are indexes of entries, or null for a configuration that is already committed.
+ */
+export function checkLatestConfiguration(node: string, inUse: number | null, inLog: number | null): Verdict {
+  if (inUse === inLog) {
+    return null;
+  }
+  const describe = (index: number | null) => (index === null ? 'the committed one' : `that of entry ${index}`);
+  const sentence = `the latest configuration in the log of ${node} is ${describe(inLog)}, but it uses ${describe(inUse)}`;
+  return { rule: 'one-change', nodes: [node], sentence };
+}
+
+/**
  * Checks that all chunks of a snapshot come from one node. Snapshots of the same state may differ
  * in their bytes.
  */

@@ -81,11 +81,12 @@ export type StepKind = (typeof stepKinds)[number];
  * - `elected`: the node has become the leader.
  * - `append`: the node adds entries to its log.
  * - `truncation`: the node drops or replaces entries at the end of its log.
+ * - `install`: the node replaces its log with a leader's snapshot.
  * - `sync`: the node begins to sync a file or a directory.
  *
  * The simulator itself reports `start` and `sync`.
  */
-export const denseStepKinds = [...stepKinds, 'elected', 'append', 'truncation', 'sync'] as const;
+export const denseStepKinds = [...stepKinds, 'elected', 'append', 'truncation', 'install', 'sync'] as const;
 export type DenseStepKind = (typeof denseStepKinds)[number];
 
 export interface TriggerStep {

@@ -107,6 +107,8 @@ export interface SwarmRunInfo {
   readonly bug: string | null;
   readonly workload: string;
   readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
+  /** The system's options so far: its timing, and those that the user or the scenario has set. */
+  readonly options: SystemOptions;
   readonly operations: number;
   /** The average number of client operations in flight, waiting for the network or a disk. */
   readonly inFlight: number;

@@ -2,9 +2,9 @@
 // lightly loaded, so that the CPU time goes to elections, repairs and restarts.
 
 import type { Range } from '../../base/duration.ts';
-import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
-import { allowedFaults, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
-import type { Plan, ScenarioContext, Turn } from './scenario.ts';
+import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
+import { isReplicated, type Plan, type Scenario, type ScenarioContext, type Turn } from './scenario.ts';
 
 /** The kinds of dense faults, each with the options of which a run draws one set. */
 const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
@@ -19,7 +19,7 @@ const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
     { target: 'one', delay: '20ms' },
   ],
   membership: [{}, { shape: 'churn' }],
-  transfer: [{ hops: '1' }],
+  transfer: [{ hops: '1' }, { hops: '5' }],
 };
 
 /** Each dense run has one of these, which depose leaders. */
@@ -45,6 +45,20 @@ export function plannedChanges(turn: Turn): Plan {
   return densePlan(turn, [turn.random.pick(candidates(turn, changeKinds))]);
 }
 
+/**
+ * The row of a scenario that combines these faults, so that its runs spend their time in one part
+ * of the protocol. Each argument lists alternatives, of which a run draws an allowed one.
+ */
+export function combining(...choices: readonly (readonly string[])[]): Pick<Scenario, 'applies' | 'isDense' | 'plan'> {
+  const allowed = (context: ScenarioContext) =>
+    choices.map((texts) => texts.map(parseNemesis).filter(({ name }) => allows(context, name)));
+  return {
+    isDense: true,
+    applies: (context) => isReplicated(context) && allowed(context).every((specs) => specs.length > 0),
+    plan: (turn) => densePlan(turn, allowed(turn).map(turn.random.pick)),
+  };
+}
+
 export function tornWrites(turn: Turn): Plan {
   // Short outages leave time for more cuts, of which only some tear a write.
   return densePlan(turn, [nemesisSpec('power', { target: 'one', call: 'tear', for: '10ms' })]);
@@ -62,13 +76,16 @@ export function longOutage(turn: Turn): Plan | null {
   }
 
   const atMs = random.integer(5, 10) * electionMs;
-  const forMs = random.integer(10, 50) * electionMs;
-  const fault = random.pick(candidates(turn, mainKinds));
+  const spec = random.pick(candidates(turn, [...mainKinds, 'partition', 'network', 'network']));
+  // Lossy links drop requests while the leader stays, which takes more load and less time.
+  const isLossy = spec.name === 'network' && Object.keys(spec.options).length === 0;
+  const fault = isLossy ? withNemesisOptions(spec, { target: 'all', fault: 'loss', percent: 10 }) : spec;
+  const forMs = (isLossy ? 10 : random.integer(15, 70)) * electionMs;
   return {
     ...densePlan(turn, []),
     nemeses: [withNemesisOptions(fault, { at: `${atMs}ms`, for: `${forMs}ms` })],
     timeLimitMs: atMs + forMs + 30 * electionMs,
-    rate: Math.ceil(1000 / electionMs),
+    rate: Math.ceil((isLossy ? 3000 : 1000) / electionMs),
   };
 }
 
@@ -106,6 +123,8 @@ function densePlan({ system, options, given, random }: Turn, faults: readonly Ne
   return {
     nemeses,
     timeLimitMs: 40 * electionMs,
+    // It costs a tenth of a short run, and many of those restart nodes anyway.
+    ...(random.integer(1, 4) > 1 && { finalRestart: 'none' }),
     rate: Math.ceil((random.pick([1, 2, 3]) * 1000) / electionMs),
     concurrency: { perNode: random.pick([2, 4]) },
     opTimeoutMs: [16 * electionMs, 16 * electionMs],

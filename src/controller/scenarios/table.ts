@@ -2,14 +2,22 @@
 // Consecutive seeds take turns at the rows that apply, by weight (rotation.ts). Seed 1 gets the
 // first. To add a scenario, add a row here and in docs/reference/faults.md.
 //
-// Weights count runs, whose costs differ. The tuned weights give about 70% of the built-in node's
-// simulated events to `dense` and `planned-changes`, 10% to `torn-writes`, and 20% to the rest.
-// That assumes 7,500 events for a run with `isDense`, and 30,000 for another.
+// Weights count runs, whose costs differ. With the tuned weights, the built-in node spends about four
+// fifths of its CPU time on dense faults, and the rest on long faults and heavy loads. After a
+// change, measure with `npm run mutants`.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { allows } from './allowed-faults.ts';
-import { allowsDenseFaults, allowsPlannedChanges, dense, longOutage, plannedChanges, tornWrites } from './dense.ts';
+import {
+  allowsDenseFaults,
+  allowsPlannedChanges,
+  combining,
+  dense,
+  longOutage,
+  plannedChanges,
+  tornWrites,
+} from './dense.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
 import { calm, divergedLogs, heavyLoad, mixed } from './random-faults.ts';
 import { isReplicated, type Scenario, type ScenarioContext } from './scenario.ts';
@@ -88,9 +96,45 @@ export const scenarios: readonly Scenario[] = [
     mode: 'swarm',
     applies: (context) => isReplicated(context) && allowsDenseFaults(context),
     weight: 3,
-    tunedWeight: 64,
+    tunedWeight: 20,
     isDense: true,
     plan: dense,
+  },
+  {
+    name: 'late-messages',
+    summary: 'messages are delayed and reordered while the leadership moves back and forth',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 20,
+    ...combining(['network:target=one:fault=reorder:percent=30'], ['transfer:hops=3']),
+  },
+  {
+    name: 'interrupted-snapshots',
+    summary: 'leaders and followers fail while they transfer and install snapshots',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 16,
+    systemOptions: ({ options }) => ('snapshot-every' in options ? { 'snapshot-every': '4' } : {}),
+    ...combining(['kill:target=one', 'power:target=one', 'partition:shape=isolate-one']),
+  },
+  {
+    name: 'interrupted-changes',
+    summary: 'nodes are cut off in the middle of membership changes',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 16,
+    ...combining(
+      ['membership:target=one:shape=replace', 'membership:target=one:shape=demote', 'membership:shape=churn'],
+      ['partition:shape=isolate-one'],
+    ),
+  },
+  {
+    name: 'disk-errors',
+    summary: 'reads, writes and syncs fail for a moment',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 8,
+    ...combining(['disk:target=one:fault=eio:for=10ms']),
   },
   {
     name: 'planned-changes',
@@ -98,7 +142,7 @@ export const scenarios: readonly Scenario[] = [
     mode: 'swarm',
     applies: (context) => isReplicated(context) && allowsPlannedChanges(context),
     weight: 1,
-    tunedWeight: 12,
+    tunedWeight: 8,
     isDense: true,
     plan: plannedChanges,
   },
@@ -108,7 +152,7 @@ export const scenarios: readonly Scenario[] = [
     mode: 'swarm',
     applies: (context) => isReplicated(context) && allows(context, 'power'),
     weight: 1,
-    tunedWeight: 11,
+    tunedWeight: 6,
     isDense: true,
     plan: tornWrites,
   },
@@ -118,7 +162,7 @@ export const scenarios: readonly Scenario[] = [
     mode: 'swarm',
     applies: (context) => isReplicated(context) && allowsDenseFaults(context),
     weight: 0,
-    tunedWeight: 6,
+    tunedWeight: 10,
     isDense: true,
     plan: longOutage,
   },

@@ -41,7 +41,7 @@ const healTimeoutMs = 30_000;
  */
 export const membership: NemesisKind = {
   name: 'membership',
-  isPlannedChange: true,
+  impact: 'planned-change',
   summary: 'removes nodes from the cluster, replaces them or makes them learners; all become voters again afterwards',
   options: {
     target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,

@@ -44,6 +44,7 @@ const minAffected = (fault: FaultType): number => (isReset(fault) ? 1 : 10);
  */
 export const network: NemesisKind = {
   name: 'network',
+  impact: 'degradation',
   summary:
     'delays, drops, duplicates or reorders messages on the links of some nodes, limits their bandwidth, or resets connections',
   options: {

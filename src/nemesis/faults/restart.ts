@@ -15,7 +15,7 @@ const addressChoices = ['new', 'same'] as const;
  */
 export const restart: NemesisKind = {
   name: 'restart',
-  isPlannedChange: true,
+  impact: 'planned-change',
   summary: 'rolling restart of all nodes, waiting until each is ready; in a simulation, optionally at new addresses',
   options: {
     signal: `one of ${signals.join(', ')} (default: alternating); term shuts nodes down gracefully`,

@@ -18,7 +18,7 @@ const pollIntervalMs = 20;
  */
 export const transfer: NemesisKind = {
   name: 'transfer',
-  isPlannedChange: true,
+  impact: 'planned-change',
   summary: 'transfers the leadership to another random voter, several times in a row',
   options: { hops: 'number of consecutive transfers, from 1 to 20 (3)' },
   needsMultipleNodes: true,

@@ -7,7 +7,7 @@ import { orderLeaderLast, rollingRestart } from './rolling.ts';
  */
 export const upgrade: NemesisKind = {
   name: 'upgrade',
-  isPlannedChange: true,
+  impact: 'planned-change',
   summary: 'rolling upgrade to the image in administration.upgradeTo; nodes keep their data',
   options: {},
   requiredAdminAction: 'upgradeTo',

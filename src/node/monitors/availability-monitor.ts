@@ -385,8 +385,9 @@ export class AvailabilityMonitor {
   #checkCall(call: FinishedCall): void {
     const { snapshotInstallMs, failedCallMs } = this.#lastEventsOf(call.node);
     // Skip the check if an earlier request in the node's session failed, which may fail this one
-    // too, or if the node was restoring a snapshot.
-    if (Math.max(failedCallMs, snapshotInstallMs + this.#recoveryMs) >= call.startMs) {
+    // too, or if the node was restoring a snapshot. Reads use no session.
+    const followsFailure = failedCallMs >= call.startMs && !call.route.startsWith('GET');
+    if (followsFailure || snapshotInstallMs + this.#recoveryMs >= call.startMs) {
       return;
     }
     const nowMs = this.#nowMs();

@@ -133,7 +133,7 @@ function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSe
 
 function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
   const { node, members, dataDirectory, timing, clusterId, seed, compaction } = settings;
-  const { leaseClockDrift = null, ...params } = timing;
+  const { leaseClockDrift = null, electionTimeoutMs, heartbeatIntervalMs } = timing;
   const localHost = members.find(({ name }) => name === node)?.host ?? node;
   return {
     peers: Object.fromEntries(members.map(({ name, host }) => [name, formatAddress({ host, port: peerPort })])),
@@ -141,7 +141,7 @@ function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
     path: dataDirectory,
     listen: formatAddress({ host: wildcardAddress, port: peerPort }),
     clientAddress: formatAddress({ host: localHost, port: clientPort }),
-    params,
+    params: { electionTimeoutMs, heartbeatIntervalMs },
     leaseClockDrift,
     clusterId,
     seed,

@@ -30,9 +30,14 @@ export interface NodeTimeouts {
 }
 
 /** Derives the timeouts of the node's program from its election timeout. */
-export function nodeTimeouts({ electionTimeoutMs: [minMs] }: Timing): NodeTimeouts {
+export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: NodeTiming): NodeTimeouts {
   const scaled = (durationMs: number): number => Math.round(durationMs * timeScaleOf(minMs));
-  return { requestMs: scaled(4000), adminMs: scaled(2500), copyMs: scaled(2000), copyRetryMs: scaled(100) };
+  return {
+    requestMs: requestTimeoutMs ?? scaled(4000),
+    adminMs: scaled(2500),
+    copyMs: scaled(2000),
+    copyRetryMs: scaled(100),
+  };
 }
 
 /**
@@ -60,6 +65,8 @@ export interface NodeTiming extends Timing {
    * Leases are disabled by default.
    */
   readonly leaseClockDrift?: number | undefined;
+  /** Overrides `NodeTimeouts.requestMs`. */
+  readonly requestTimeoutMs?: number | undefined;
 }
 
 /** A node's startup settings. A container receives them as JSON in an environment variable. */

@@ -18,8 +18,10 @@ import type { Delivery } from '../../raft/protocol/events.ts';
 import type { Message, NodeId, SessionStamp } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import {
+  checkAbandonedForgotten,
   checkAckDelivered,
   checkCompaction,
+  checkDefiniteFailure,
   checkDeliveredOnce,
   checkReadApplied,
   checkReadFreshness,
@@ -43,8 +45,8 @@ interface Incarnation {
    */
   highestId: number;
   readonly highestIdBeforeRestart: number;
-  /** Unanswered requests from the node's callers. */
-  readonly waiting: Set<number>;
+  /** Unanswered requests from the node's callers, with the payloads of broadcasts. */
+  readonly waiting: Map<number, Uint8Array | null>;
   /**
    * The reads that this node received as leader, keyed by originating node and request ID. Each has
    * two arrival times: `logicalTime` on the monitor's logical clock, and `nowMs` on this node's
@@ -93,6 +95,8 @@ export class CallerMonitor {
    * having had no effect. A negative count is a violation.
    */
   readonly #allowedDeliveries = new Map<number, number>();
+  /** The broadcasts of which an attempt has ended with an unknown outcome, by identity. */
+  readonly #uncertainPayloads = new WeakSet<Uint8Array>();
 
   /** `check` is called with the result of each invariant check: a violation, or null. */
   constructor(check: (violation: RuleViolation | null) => void) {
@@ -118,7 +122,7 @@ export class CallerMonitor {
       steps: 0,
       highestId,
       highestIdBeforeRestart: highestId,
-      waiting: new Set(),
+      waiting: new Map(),
       reads: new Map(),
     });
   }
@@ -144,13 +148,13 @@ export class CallerMonitor {
   }
 
   /** Records the requests and reads that reach the node, and checks its new snapshots. */
-  #trackEvents(node: NodeId, incarnation: Incarnation, { before, events }: ObservedStep): void {
+  #trackEvents(node: NodeId, incarnation: Incarnation, { before, after, events }: ObservedStep): void {
     this.#logicalTime++;
     const logicalTime = this.#logicalTime;
     for (const event of events) {
       if (event.type === 'request') {
-        for (const { requestId } of event.requests) {
-          this.#trackRequest(node, incarnation, requestId);
+        for (const { requestId, request } of event.requests) {
+          this.#trackRequest(node, incarnation, requestId, request.type === 'broadcast' ? request.payload : null);
         }
       } else if (event.type === 'snapshot-stored' && event.origin === 'local') {
         this.#check(checkCompaction(node, event.snapshot.position, this.#applicationOf(node).persistedPosition));
@@ -158,8 +162,12 @@ export class CallerMonitor {
         for (const requestId of event.requestIds) {
           incarnation.waiting.delete(requestId);
         }
+        // A leader keeps a request until its entry is committed or lost.
+        if (before.role.name !== 'leader' && after.role.name !== 'leader') {
+          this.#check(checkAbandonedForgotten(node, event.requestIds, trackedRequests(after)));
+        }
       } else if (event.type === 'read') {
-        this.#trackRequest(node, incarnation, event.requestId);
+        this.#trackRequest(node, incarnation, event.requestId, null);
         if (before.role.name === 'leader') {
           incarnation.reads.set(readKey(node, event.requestId), { logicalTime, nowMs: event.nowMs });
         }
@@ -178,6 +186,10 @@ export class CallerMonitor {
           this.#checkDelivery(node, delivery, after);
         }
       } else if (effect.type === 'reply') {
+        const payload = incarnation.waiting.get(effect.requestId);
+        if (payload != null && !effect.reply.ok && !effect.reply.definite) {
+          this.#uncertainPayloads.add(payload);
+        }
         incarnation.waiting.delete(effect.requestId);
         const read = { key: readKey(node, effect.requestId), isServed: effect.reply.ok };
         this.#checkReadCompletion(incarnation, read, step);
@@ -189,10 +201,10 @@ export class CallerMonitor {
     }
   }
 
-  #trackRequest(node: NodeId, incarnation: Incarnation, requestId: number): void {
+  #trackRequest(node: NodeId, incarnation: Incarnation, requestId: number, payload: Uint8Array | null): void {
     this.#check(checkRequestIdUnique(node, requestId, incarnation.highestIdBeforeRestart));
     incarnation.highestId = Math.max(incarnation.highestId, requestId);
-    incarnation.waiting.add(requestId);
+    incarnation.waiting.set(requestId, payload);
   }
 
   /** Records when a follower responds to a leader, which may confirm that leader's reads. */
@@ -228,6 +240,7 @@ export class CallerMonitor {
         const isDelivered = this.#isDeliveredAt(result.position, fingerprint, request.stamp);
         this.#check(checkAckDelivered(node, result.position, isDelivered));
       } else if (result.definite) {
+        this.#check(checkDefiniteFailure(node, this.#uncertainPayloads.has(request.payload)));
         this.#useAllowedDelivery(node, fingerprint);
       }
     };
@@ -325,8 +338,10 @@ export class CallerMonitor {
     if (hasLeaseAt(before, arrival.nowMs) || hasLeaseAt(after, arrival.nowMs)) {
       return;
     }
-    // If there is no newer leader, the read is correct even without confirmation.
-    if (this.#latestTerm <= term) {
+    // A node that does not wait at all will serve a stale read once it is deposed, which is the
+    // better evidence. One that waits for the wrong responses will hardly ever get caught that way.
+    const hasWaited = arrival.logicalTime < this.#logicalTime;
+    if (!hasWaited && this.#latestTerm <= term) {
       return;
     }
 
@@ -352,7 +367,7 @@ export class CallerMonitor {
     }
 
     const tracked = trackedRequests(after);
-    if ([...incarnation.waiting].some((requestId) => !tracked.has(requestId))) {
+    if ([...incarnation.waiting.keys()].some((requestId) => !tracked.has(requestId))) {
       this.#check(stuckRequestViolation(node, 'the node dropped it'));
     }
   }

@@ -1,5 +1,5 @@
 // Watches the steps of one node. A *step* turns a state (`before`) and some events into a new state
-// (`after`) and effects. An *incarnation* is the life of a node from one start to the nextToCommit.
+// (`after`) and effects. An *incarnation* is the life of a node from one start to the next.
 // A *quorum check* is a leader's election timeout, at which it must have heard from a majority.
 //
 // The monitor counts votes and responses itself, and reports a node that fails to act on them, or
@@ -8,7 +8,7 @@
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
-import type { Configuration, Message, NodeId, RequestReply } from '../../raft/protocol/messages.ts';
+import type { Configuration, Message, MessageOf, NodeId, RequestReply } from '../../raft/protocol/messages.ts';
 import type { Leader, State } from '../../raft/protocol/state.ts';
 import { missingMajority } from '../invariants.ts';
 import { StateLog } from '../state-log.ts';
@@ -137,6 +137,17 @@ export class LivenessMonitor {
       this.#checkTimeoutNow(event.from, step);
     } else if (message.kind === 'request-prevote' || message.kind === 'request-vote') {
       this.#checkVoteResponse(event, message, step);
+    } else if (message.kind === 'snapshot-ack' && message.term === step.after.term) {
+      this.#checkSnapshotOffset(event.from, message, step.after);
+    }
+  }
+
+  /** Checks that a snapshot continues where its receiver is, which accepts no other chunk. */
+  #checkSnapshotOffset(from: NodeId, { index, received }: MessageOf<'snapshot-ack'>, state: State): void {
+    const member = latestConfiguration(state).findIndex(({ id }) => id === from);
+    const mode = state.role.name === 'leader' ? state.role.progress[member]?.mode : undefined;
+    if (mode?.name === 'snapshot' && mode.snapshot.index === index && mode.offset !== received) {
+      this.#report('stalled', state, `continues its snapshot at byte ${mode.offset}, although ${from} has ${received}`);
     }
   }
 

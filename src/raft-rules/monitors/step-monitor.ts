@@ -9,6 +9,7 @@ import type { State } from '../../raft/protocol/state.ts';
 import { checkLeaseExpired, checkNoLeaseAfterTransfer } from '../guarantees.ts';
 import {
   checkDurableIndex,
+  checkLatestConfiguration,
   checkLogOnDisk,
   checkMessageIgnored,
   checkSingleConfigChange,
@@ -99,6 +100,20 @@ export class StepMonitor {
     }
 
     this.#checkLeader(step);
+    if (after.log !== before.log) {
+      this.#checkConfiguration(after);
+    }
+  }
+
+  #checkConfiguration(state: State): void {
+    const { log, commitIndex } = state;
+    let inLog = log.last;
+    while (inLog > commitIndex && log.get(inLog).kind !== 'configuration') {
+      inLog--;
+    }
+    const ifUncommitted = (index: number) => (index > commitIndex ? index : null);
+    const inUse = latestConfigurationIndex(state);
+    this.#check(checkLatestConfiguration(this.#node, ifUncommitted(inUse), ifUncommitted(inLog)));
   }
 
   /** Checks that a transfer ends the lease, and that membership changes do not overlap. */
@@ -216,6 +231,9 @@ export class StepMonitor {
     }
     if (after.role.name === 'follower' && isVoter(before)) {
       this.#reportTimer(after, 'is a voter, but does not start an election after its timeout');
+    }
+    if (after.role.name !== 'follower' && !isVoter(before)) {
+      this.#reportTimer(after, 'is not a voter, but starts an election');
     }
   }
 

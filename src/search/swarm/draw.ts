@@ -85,6 +85,7 @@ function drawForCluster(request: RunRequest, slot: Slot | null, random: Random, 
     bug: bug?.name ?? null,
     workload: workload.name,
     nemeses,
+    options,
     operations: (drawnRate * timeLimitMs) / 1000,
     // An operation takes up to one round trip and one disk sync.
     inFlight: (rate * (2 * link[1] + sync[1])) / 1e6,
