@@ -49,6 +49,20 @@ export const mistakes = [
     to: 'if (matched === entries.length) {\n        const end = prevLogIndex + matched;\n        if (matched > 0 && end < log.last && end >= context.state.commitIndex) context.persistLog(end + 1, []);',
   },
   {
+    name: 'learner-campaigns',
+    what: 'a node that is not a voter starts elections',
+    file: 'protocol/election',
+    from: 'if (!isPromotable(context.state)) {',
+    to: 'if (false) {',
+  },
+  {
+    name: 'abandoned-request-kept',
+    what: 'a follower keeps requests whose callers have given up, which leaks memory',
+    file: 'protocol/step',
+    from: 'forgetRequests(context, event.requestIds);',
+    to: ';',
+  },
+  {
     name: 'half-is-a-quorum',
     what: 'half of an even number of voters counts as a quorum',
     like: 'andrewjstone/rafter#16',

@@ -21,7 +21,8 @@ import { leavesQuorum } from './targets.ts';
 /** From a blip that no timeout notices to an outage that outlasts an election. */
 const faultDurations = [0.1, 0.7, 2.5, 2.5, 5];
 const changeDurations = [0.1, 0.7, 2.5];
-const meanFaultGaps = [0.7, 1.5, 3];
+/** The longest gap leaves time for a retransmission, before the next election starts all over. */
+const meanFaultGaps = [0.7, 1.5, 3, 6];
 const meanLinkGap = 1;
 const meanChangeGaps = [0.5, 1.5];
 /** The longest delay between a step and its fault: the time of a few messages and syncs. */
@@ -35,7 +36,7 @@ const endMarginMs = 2;
 const triggerChances = [0, 0, 0.2, 0.6, 0.6];
 /** Only an earlier fault leads to these steps, so a run has few of them, and must not waste one. */
 const repairSteps: readonly DenseStepKind[] = ['truncation', 'catch-up', 'install'];
-const repairTriggerChances = [0, 0.6, 1];
+const repairTriggerChances = [0, 0.3, 0.6, 1];
 /** The chance that a fault aims at the acting node, and otherwise that it aims at the leader. */
 const aimChance = 0.6;
 /** The chance that a fault goes ahead although no majority would be left. */

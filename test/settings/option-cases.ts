@@ -210,6 +210,11 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
   heartbeat: nodeOptionCase('--option heartbeat=10ms', async (outcome, runner) =>
     expect(count(outcome, 'send')).toBeGreaterThan(1.5 * count(await defaultRun(runner), 'send')),
   ),
+  'request-timeout': nodeOptionCase('--option request-timeout=400ms', async (_, { raft }) => {
+    const outcome = await raft('--option request-timeout=400ms --nemesis pause:target=majority:at=0.5:for=1.5 --time-limit 3');
+    // By default, all requests would outlast the pause.
+    expect(outcome.history().map(({ error }) => error?.code)).toContain('no-leader');
+  }),
   'lease-clock-drift': nodeOptionCase('--option lease-clock-drift=0.1 --workload unique-ids', async (_, { raft }) => {
     // A leader with a lease serves reads without a round of messages.
     const args = '--workload register --rate 200';

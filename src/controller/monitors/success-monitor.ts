@@ -1,4 +1,4 @@
-import { neededSuccesses } from '../../checker/health/min-successes.ts';
+import { minFailedAttempts, neededSuccesses } from '../../checker/health/min-successes.ts';
 import { attemptOutcome, isResponse } from '../../checker/health/progress.ts';
 import { isLocal } from '../../checker/overview.ts';
 import type { NewOperation } from '../../history/operation.ts';
@@ -9,6 +9,8 @@ export class SuccessMonitor {
   hasAny = false;
   #attempted = 0;
   #answered = 0;
+  readonly #attemptsByFunction = new Map<string, number>();
+  readonly #answeredFunctions = new Set<string>();
 
   observe(operation: NewOperation): void {
     if (operation.process === 'nemesis' || isLocal(operation)) {
@@ -16,14 +18,17 @@ export class SuccessMonitor {
     }
     if (operation.type === 'invoke') {
       this.#attempted++;
+      this.#attemptsByFunction.set(operation.f, (this.#attemptsByFunction.get(operation.f) ?? 0) + 1);
     } else if (isResponse(attemptOutcome(operation))) {
       this.#answered++;
+      this.#answeredFunctions.add(operation.f);
       this.hasAny ||= operation.type === 'ok';
     }
   }
 
   hasEnough({ timeLimitMs, rate }: RunSpec): boolean {
     const load = { seconds: timeLimitMs / 1000, rate, isMachineTooBusy: false };
-    return this.#answered >= neededSuccesses(this.#attempted, load);
+    const lacksFunction = [...this.#attemptsByFunction].some(([f, attempts]) => attempts >= minFailedAttempts && !this.#answeredFunctions.has(f));
+    return !lacksFunction && this.#answered >= neededSuccesses(this.#attempted, load);
   }
 }
