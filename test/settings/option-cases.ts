@@ -211,7 +211,9 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
     expect(count(outcome, 'send')).toBeGreaterThan(1.5 * count(await defaultRun(runner), 'send')),
   ),
   'request-timeout': nodeOptionCase('--option request-timeout=400ms', async (_, { raft }) => {
-    const outcome = await raft('--option request-timeout=400ms --nemesis pause:target=majority:at=0.5:for=1.5 --time-limit 3');
+    const outcome = await raft(
+      '--option request-timeout=400ms --nemesis pause:target=majority:at=0.5:for=1.5 --time-limit 3',
+    );
     // By default, all requests would outlast the pause.
     expect(outcome.history().map(({ error }) => error?.code)).toContain('no-leader');
   }),

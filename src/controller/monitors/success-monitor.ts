@@ -28,7 +28,9 @@ export class SuccessMonitor {
 
   hasEnough({ timeLimitMs, rate }: RunSpec): boolean {
     const load = { seconds: timeLimitMs / 1000, rate, isMachineTooBusy: false };
-    const lacksFunction = [...this.#attemptsByFunction].some(([f, attempts]) => attempts >= minFailedAttempts && !this.#answeredFunctions.has(f));
+    const lacksFunction = [...this.#attemptsByFunction].some(
+      ([f, attempts]) => attempts >= minFailedAttempts && !this.#answeredFunctions.has(f),
+    );
     return !lacksFunction && this.#answered >= neededSuccesses(this.#attempted, load);
   }
 }

@@ -115,6 +115,8 @@ export function outage(turn: Turn, kind: 'refusing' | 'silent'): Plan | null {
     nemeses: [spec],
     // The load is low, but 80 operations come before the outage, which is enough for a verdict.
     rate: Math.ceil(80 / atS),
+    // Resets hit busy connections. With quick responses, an outage finds them idle or blocked.
+    latencyUs: { link: [50, 500], sync: [50, 200] },
     // The load ends before a client that is still backing off could miss `failoverMs`.
     timeLimitMs: (atS + forS) * 1000 + Math.min(4000, system.failoverMs ?? 4000),
     // A client that triples its delay after each attempt may sleep for twice as long as the outage

@@ -140,7 +140,7 @@ export class PacedScheduler implements RunningNemesis {
   }
 
   async #playFault(paced: PacedNemesis): Promise<void> {
-    const isLong = this.#isLongFaultDue() && !paced.nemesis.isPlannedChange;
+    const isLong = this.#isLongFaultDue() && paced.nemesis.impact !== 'planned-change';
     const { fault, leader } = await this.#injectPlain(paced, isLong && this.#watch.showsElections);
     const reaction = this.#awaitReaction(paced, fault, leader);
     await (isLong ? this.#holdLong(reaction) : reaction);
@@ -148,7 +148,7 @@ export class PacedScheduler implements RunningNemesis {
     // Once each nemesis has had a turn alone, half of the faults are joined by one of another.
     if (this.#agenda.waiting.length === 0 && this.#random.fraction() < 0.5) {
       const other = this.#agenda.nextNemesis();
-      if (other !== paced && !other.nemesis.isPlannedChange && this.#hasTimeFor(neededElections.fault)) {
+      if (other !== paced && other.nemesis.impact !== 'planned-change' && this.#hasTimeFor(neededElections.fault)) {
         await this.#injectPlain(other, false);
         await this.#watch.sleep(1 + this.#random.fraction());
       }
@@ -184,7 +184,7 @@ export class PacedScheduler implements RunningNemesis {
         watch.recordFailover(this.#nowMs() - sinceMs);
       }
     } else {
-      const isQuick = (disables && leavesQuorum) || nemesis.isPlannedChange;
+      const isQuick = (disables && leavesQuorum) || nemesis.impact === 'planned-change';
       await this.#wait.sleep((isQuick ? 1 : 2) * watch.electionMs);
     }
     if (leavesQuorum) {
