@@ -191,6 +191,7 @@ function nextCommand({ system, backend, scenario }: RunSpec, untestedKinds: read
   const parts = [
     'raft-chaos run',
     system.module !== null && `--system ${shellQuote(system.module)}`,
+    ...system.overridden.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
     backend === 'sim' && '--backend sim',
     (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 5}`,
   ];

@@ -74,7 +74,7 @@ describe.skipIf(chromiumPath === false)('operations and logs in a browser', { ti
       const { page, errors } = await open('lost', '', view);
       expect(await count(page, 'operations')).toBe('3,000 operations');
       await page.selectOption('#operations [name=node]', 'n3');
-      await page.selectOption('#operations [name=outcome]', 'fail');
+      await page.selectOption('#operations [name=outcome]', 'failed');
       await page.fill('#operations [name=client]', '2');
       await page.fill('#operations [name=search]', 'REFUSED m-81');
       await page.selectOption('#logs [name=stream]', 'stderr');

@@ -26,6 +26,8 @@ import type { FaultSpan, Timeline } from './timeline.ts';
 const roleHeight = 18;
 const commitHeight = 18;
 const laneHeight = roleHeight + commitHeight + 4;
+/** The last lines of a trace may not have been written yet when it is collected. */
+const flushDelayNs = 0.5e9;
 
 export function hasRoles({ traces }: ReportInput): boolean {
   return [...traces.values()].some(({ roles }) => roles.length > 0);
@@ -80,7 +82,11 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   }
 
   const segments = roleSegments(trace, offsetNs, endNs);
-  const silentRanges = silentPeriods(trace, offsetNs, endNs);
+  // After the last client, a trace ends because it is collected, not because its node is silent.
+  const lastClientNs = input.operations.findLast(({ process }) => process !== 'nemesis')?.time ?? endNs;
+  const silentRanges = silentPeriods(trace, offsetNs, endNs).filter(
+    ({ fromNs }) => fromNs < lastClientNs - flushDelayNs,
+  );
   const roleBars = segments.map((segment) => roleBar(node, segment, endNs));
   const silentBars = silentRanges.map((range) => silentBar(node, range, endNs));
   const termLabels = segments.map((segment) => termLabel(segment, silentRanges, endNs));

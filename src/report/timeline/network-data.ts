@@ -34,7 +34,7 @@ function usedLinks({ test: { options }, operations }: ReportInput): NetworkData[
   const hasPeerLinks =
     options.system.dependencies.length === 0 ||
     recordedConnections(operations).some(({ from, to }) => arePeers(from, to));
-  const machines = machinesOf(options);
+  const machines = [...new Set(machinesOf(options))];
   const pairs = machines.flatMap((a, index) => machines.slice(index + 1).map((b) => [a, b] as const));
   return pairs.filter(([a, b]) => hasPeerLinks || !arePeers(a, b));
 }
