@@ -27,8 +27,8 @@ export function missedRateWarnings(history: readonly Operation[], rate: number):
   if (betweenFaults !== null && betweenFaults >= rate / 2) {
     return [];
   }
+  const advice =
+    betweenFaults === null ? ', with little time between faults' : ': raise --concurrency, or lower --rate';
   const made = actual < 10 ? actual.toFixed(1) : formatCount(Math.round(actual));
-  return [
-    `clients made only ${made} of ${formatCount(rate)} operations per second: raise --concurrency, or lower --rate`,
-  ];
+  return [`clients made only ${made} of ${formatCount(rate)} operations per second${advice}`];
 }
