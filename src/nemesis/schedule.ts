@@ -6,7 +6,7 @@ import type { NemesisOptions, RecurringSchedule, Schedule } from './nemesis.ts';
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
   every:
-    'mean interval between fault starts (default: 10 s, or the time limit if shorter); ' +
+    'mean interval between fault starts (default: a replicated system sets the pace; else 10 s, or the time limit if shorter); ' +
     'election: each fault lasts until a new leader is elected, and the next starts immediately; ' +
     'write: each starts once all nodes have acknowledged a write; ' +
     'candidacy, snapshot, catch-up, start, config-change: ' +

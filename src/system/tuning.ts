@@ -20,7 +20,7 @@ export interface SystemTuning {
     /** The options of workloads, also in swarms, such as `{ broadcast: { reads: 3 } }`. */
     readonly workloadOptions?: Readonly<Record<string, Readonly<Record<string, number>>>>;
   };
-  /** Nemeses that default runs in Docker inject in addition to the usual ones, such as `power`. */
+  /** More default nemeses, such as `power`. Single simulated runs get them if there is time. */
   readonly dockerFaults?: (options: SystemOptions) => readonly string[];
   /**
    * Nemeses that a swarm must not choose with these options, such as `clock` if leases depend on

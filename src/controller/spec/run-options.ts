@@ -201,7 +201,7 @@ export const codeOptions = {
     description:
       'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
     defaultDescription:
-      'partition,kill; in Docker, raft adds power,disk,clock and other systems take turns at five scenarios',
+      'partition,kill, or all that a replicated system supports; in Docker, user-defined systems take turns at five scenarios',
   },
 } as const satisfies OptionTable;
 
@@ -238,7 +238,7 @@ export const derivedOptions = {
     group: 'Load',
     type: clientCountType(1),
     description: 'the number of clients; 2n is two per node',
-    defaultDescription: 'two per node; at least 10 for a user-defined system',
+    defaultDescription: 'three per node; for a user-defined system two, and at least 10',
   },
   readers: {
     name: 'readers',
@@ -287,7 +287,7 @@ export const plainOptions = {
     name: 'timeLimit',
     group: 'Load',
     type: durationType(1),
-    description: 'how long clients and nemeses run',
+    description: 'how long clients and nemeses run; without --nemesis, the scenario may take longer',
     default: 30_000,
   },
   rate: {

@@ -166,10 +166,12 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   const probe = cluster.partitions.probe?.bind(cluster.partitions);
+  // With more than two sides, only the middle node reaches a majority, and its log may be too old.
+  const isStar = shape === 'bridge' && groups.length > 3;
 
   return {
     description: describePartition(shape, groups),
-    leavesQuorum: leavesQuorum(cluster, hit, links),
+    leavesQuorum: !isStar && leavesQuorum(cluster, hit, links),
     hit,
     hub: hub ?? undefined,
     ...(probe === undefined ? countedCut(cluster, links) : probedCut(cluster, links, probe)),
