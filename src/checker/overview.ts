@@ -1,7 +1,7 @@
 import { getOrCreate } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
 import { recordOf } from '../base/value-checks.ts';
-import { isEvent } from '../history/events.ts';
+import { isEvent, isEventEnd } from '../history/events.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
 import { extractFaults } from './health/faults.ts';
 import { longWaitNs, type RequestTimes } from './health/outages.ts';
@@ -176,6 +176,10 @@ export class Overview {
     }
     if (isEvent(operation, 'final-restart')) {
       this.#hasRestarted = true;
+    }
+    // Traces are checked after the run, but a violation belongs to the faults of its own time.
+    if (isEventEnd(operation, 'broken-rule') && typeof operation.value.timeNs === 'number') {
+      this.times.set(operation.index, operation.value.timeNs);
     }
     this.#trackFaults(operation);
     this.nemesis.set(operation.index, operation);

@@ -17,6 +17,7 @@ import type { Sockets } from '../base/ports/sockets.ts';
 import type { Random } from '../base/random.ts';
 import { isTexts } from '../base/value-checks.ts';
 import type { CrashOrigin } from '../checker/health/crashes.ts';
+import type { NodeStatus, SystemMember } from './node-status.ts';
 import type { SystemObserver } from './observer.ts';
 import type { Obstacles } from './obstacles.ts';
 import type { TestedNode } from './tested-node.ts';
@@ -693,54 +694,7 @@ export interface Readiness<Options extends string = string> {
   readonly clusterTimeoutMs?: number;
 }
 
-/** A node's self-reported status. */
-export interface NodeStatus {
-  readonly isLeader: boolean;
-  /** The leader that the node follows, if it knows one. */
-  readonly leader?: string | null;
-  /**
-   * The node's term, as in Raft. If two nodes both claim to be leader, the one with the higher term
-   * takes precedence.
-   */
-  readonly term?: number;
-  /**
-   * The index of the last log entry. If the cluster fails to recover after the faults, the
-   * `no-recovery` anomaly uses this to explain why.
-   */
-  readonly lastIndex?: number;
-  /** The index of the last committed log entry. A node that stays behind is `not-converged`. */
-  readonly commitIndex?: number;
-  /**
-   * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In
-   * Docker, this is how the harness notices a new snapshot, so faults triggered by `every=snapshot`
-   * require it.
-   */
-  readonly snapshotIndex?: number;
-  /** On a leader, the index of the last log entry that each other member has acknowledged. */
-  readonly matchIndexes?: Readonly<Record<string, number>> | null;
-  /** The number of times the node has started; 1 on the first start. */
-  readonly boot?: number;
-  /**
-   * The node's monotonic clock, in nanoseconds. Used as evidence that a clock fault took effect.
-   */
-  readonly nowNs?: number;
-  /**
-   * The node's wall clock, in milliseconds since the Unix epoch. Used as evidence that a clock
-   * fault took effect.
-   */
-  readonly wallMs?: number;
-  readonly members?: readonly SystemMember[];
-  /** Whether the member list is committed. Defaults to true. */
-  readonly membersCommitted?: boolean;
-}
-
-export interface SystemMember {
-  readonly id: string;
-  /** The address at which other members reach this one, if the system reports it. */
-  readonly address?: string;
-  /** The member's role in the cluster: `voter`, `learner` or a system-specific name. */
-  readonly role: string;
-}
+export type { NodeStatus, SystemMember };
 
 /**
  * Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade`

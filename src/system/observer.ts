@@ -2,8 +2,8 @@ import { UsageError } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { ProtocolRule, RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
-import type { NodeStatus } from './definition.ts';
 import type { AnomalyFocus, ExplanationStep, StallCause } from './explanation.ts';
+import type { NodeStatus } from './node-status.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { SystemOptions } from './tuning.ts';
 

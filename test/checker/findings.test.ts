@@ -6,6 +6,7 @@ import { describeImpact, describeNoFault, describeQuorum } from '../../src/check
 import { twoLeaderWarnings } from '../../src/checker/health/two-leaders.ts';
 import { checkSetFull } from '../../src/checker/invariants/set-full.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
+import { checkProtocol } from '../../src/checker/protocol.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 
 type Timed = readonly [seconds: number, operation: NewOperation];
@@ -147,6 +148,13 @@ describe('findings', () => {
     const { findings } = analyzeStream(history, 'append', (operations) => checkListAppend(operations));
     expect(findings).toMatchObject([{ count: 12, faults: [1], operations: { length: 12 } }]);
   });
+});
+
+it('attributes a violation in a trace to the faults of its own time', () => {
+  const value = { rule: 'one-vote', nodes: ['n1'], sentence: 'n1 votes twice', timeNs: 1.5e9 };
+  const found: Timed = [9, { type: 'info', process: 'nemesis', f: 'broken-rule', value }];
+  const history = historyOf(...fault('kill', 1, 2, ['n1']), ...fault('pause', 5, 6, ['n2']), found);
+  expect(analyzeHistory(history, { protocol: checkProtocol }).findings).toMatchObject([{ faults: [0] }]);
 });
 
 describe('outages', () => {

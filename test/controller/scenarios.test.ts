@@ -50,10 +50,10 @@ it('gives a replicated system the dense faults that it survives, and a lone node
 describe('--nemesis in a swarm', () => {
   it('restricts the scenarios to its faults, and keeps their options', () => {
     const specs = swarmOf({ nemeses: ['partition', 'kill:target=leader'] });
-    const faults = specs.flatMap(nemesesIn).map((spec) => /^(partition|kill:target=leader):/.exec(spec)?.[1]);
+    const faults = specs.flatMap(nemesesIn).map((spec) => /^(partition|kill:target=leader)(:|$)/.exec(spec)?.[1]);
     expect(new Set(faults)).toEqual(new Set(['partition', 'kill:target=leader']));
     expect(new Set(specs.map(({ scenario }) => scenario))).toEqual(
-      new Set(['dense', 'long-outage', 'mixed', 'calm', 'heavy-load']),
+      new Set(['dense', 'long-outage', 'hard-cases', 'mixed', 'calm', 'heavy-load']),
     );
   });
 

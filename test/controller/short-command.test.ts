@@ -35,7 +35,7 @@ async function shortCommand(options: RunOptions, seed: number): Promise<string> 
 afterEach(() => vi.unstubAllEnvs());
 
 it('has only what differs from the defaults', async () => {
-  expect(await shortCommand({ nodes: 5, rate: 100, concurrency: '2n' }, 1)).toBe(
+  expect(await shortCommand({ nodes: 5, rate: 100, concurrency: '3n' }, 1)).toBe(
     'raft-chaos run --backend sim --seed 1',
   );
   expect(await shortCommand({ bug: 'stale-read', latency: 'sync=1ms' }, 1)).toBe(

@@ -91,7 +91,7 @@ it('injects disk, power and clock faults only if `survives` lists them', () => {
     {},
     { survives: ['kill', 'power', 'disk:fault=slow', 'clock:at=3'] },
   ).map(machineFaults);
-  expect(standard).toEqual(['power:at=26:for=2', 'disk:fault=slow:at=8:for=2', 'clock:at=3']);
+  expect(standard).toEqual(['power', 'disk:fault=slow', 'clock:at=3']);
   expect([fullSpeed, crashes]).toEqual([[], ['power:target=all:at=28:for=1']]);
   const builtInFaults = (overrides: TestRequest) =>
     machineFaults(specOf(overrides, 1)).map((spec) => spec.replace(/:at.*/, ''));
@@ -99,7 +99,8 @@ it('injects disk, power and clock faults only if `survives` lists them', () => {
   expect(builtInFaults({ backend: 'docker', systemOptions: { 'lease-clock-drift': '0.1' }, timeLimitMs: 100 })).toEqual(
     ['power', 'disk', 'clock:fault=jump'],
   );
-  expect(builtInFaults({ backend: 'sim' })).toEqual([]);
+  expect(builtInFaults({ backend: 'sim' })).toEqual(['power', 'disk', 'clock']);
+  expect(builtInFaults({ backend: 'sim', timeLimitMs: 15_000 })).toEqual([]);
 });
 
 it('drops responses of dependencies in every scenario', () => {

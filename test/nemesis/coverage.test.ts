@@ -13,9 +13,11 @@ import { specOf } from '../support/spec.ts';
 import { withOverrides } from './with-overrides.ts';
 
 it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
-  'a default run isolates and kills the leader within the first two thirds (seed %i)',
+  'timed faults isolate and kill the leader within the first two thirds (seed %i)',
   async (seed) => {
-    const { results } = await simulateRun(specOf({ backend: 'sim', rate: 10 }, seed));
+    const { results } = await simulateRun(
+      specOf({ backend: 'sim', rate: 10, nemeses: ['partition:every=10', 'kill:every=10'] }, seed),
+    );
     for (const nemesis of ['partition', 'kill']) {
       const first = results.faults.find((fault) => fault.nemesis === nemesis);
       expect(first).toMatchObject({ effective: true, hit: [first?.leader] });

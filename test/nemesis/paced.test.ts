@@ -30,7 +30,9 @@ it.each([
   ['kill', 10_000],
 ] as const)('%s reaches all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
   const { reached, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
-  expect(reached).toEqual(new Set(hardCases.filter(({ nemeses }) => nemeses.includes(nemesis)).map(({ name }) => name)));
+  expect(reached).toEqual(
+    new Set(hardCases.filter(({ nemeses }) => nemeses.includes(nemesis)).map(({ name }) => name)),
+  );
   expect(new Set(faults.flatMap(({ hit }) => hit)).size).toBe(5);
   expect(stats.byFunction['read-end']?.ok).toBeGreaterThan(20);
 });

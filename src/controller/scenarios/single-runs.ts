@@ -141,8 +141,9 @@ function optionalFaults(turn: Turn): readonly NemesisSpec[] {
   if (turn.system.survives !== undefined) {
     return [];
   }
-  // In Docker, `network` needs kernel modules that the host may lack.
-  const general = turn.backend === 'sim' ? ['network', 'restart'] : ['restart'];
+  // In Docker, `network` needs kernel modules that the host may lack, and a rolling restart
+  // takes as long as several other faults.
+  const general = turn.backend === 'sim' ? ['network', 'restart'] : [];
   return [...nightlyFaults(turn), ...general.map(parseNemesis)].filter((spec) => fitsCluster(turn, spec));
 }
 

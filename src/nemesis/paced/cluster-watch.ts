@@ -10,7 +10,7 @@ import type { FaultDeps, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
 
 const statusTimeoutMs = 1000;
-/** The length of an election until one has been measured, and the least that a measurement gives. */
+/** The length of an election until one has been measured, and the least that counts then. */
 const assumedElectionMs = 1000;
 const minElectionMs = 300;
 /** A failover takes the shortest of the nodes' timeouts, so the longest is about this much more. */

@@ -69,7 +69,7 @@ const outdatedCandidate: HardCase = {
   },
 };
 
-/** Gives the voters time to give up on their leader, and the candidate a full timeout after that. */
+/** Waits for the voters to give up on their leader, and then for the candidate's timeout. */
 async function awaitCampaign(
   { watch, initial }: CaseContext,
   candidate: string,
@@ -99,7 +99,7 @@ const deposedLeader: HardCase = {
   title: ({ leader, nemesis }) => `${leader} is ${faultVerbs[nemesis]}, deposed, then asked`,
   play: async (context) => {
     const { leader, followers, watch, load, random } = context;
-    // Its clients are held back, or all would be stuck in requests that began too early to be stale.
+    // Its clients are held back, or all would hang in requests that began too early to be stale.
     load.holdBack(leader);
     const loyal = followers.slice(0, random.integer(0, context.minorityCount - 1));
     await context.disable(leader, ...loyal);

@@ -118,7 +118,7 @@ export class PacedScheduler implements RunningNemesis {
     return watch.forLeader(watch.nodes, 0);
   }
 
-  /** The first fault of an unknown system is long. It shows if and how fast the system fails over. */
+  /** The first fault of an unknown system is long. It shows if and how fast it fails over. */
   async #testFailover(): Promise<void> {
     const { cluster, failoverTest } = this.#ports;
     await this.#awaitCalm();

@@ -4,8 +4,14 @@ import { violationsIn } from './trace-monitor.fixtures.ts';
 
 const line = { time: 0, node: 'n1', boot: 1 };
 const message = { ...line, id: '', term: 3, index: null, from: 'n2', to: 'n1' };
-const receive = (kind: string, fields: Partial<MessageTrace> = {}): MessageTrace => ({ ...message, event: 'receive', kind, ...fields });
-const send = (kind: string, fields: Partial<MessageTrace> = {}) => receive(kind, { event: 'send', from: 'n1', to: 'n2', ...fields });
+const receive = (kind: string, fields: Partial<MessageTrace> = {}): MessageTrace => ({
+  ...message,
+  event: 'receive',
+  kind,
+  ...fields,
+});
+const send = (kind: string, fields: Partial<MessageTrace> = {}) =>
+  receive(kind, { event: 'send', from: 'n1', to: 'n2', ...fields });
 
 /** The log of n1 ends at entry 5 of term 2. */
 function rulesBrokenBy(messages: readonly MessageTrace[], hasLeases = false): string[] {
@@ -13,7 +19,17 @@ function rulesBrokenBy(messages: readonly MessageTrace[], hasLeases = false): st
   const log = { index: 5, lastTerm: 2, snapshot: 0, configurations: [{ index: 0, members }] };
   const boot: TraceEvent[] = [
     { ...line, event: 'start', members: [], wallMs: 0, hasLeases },
-    { ...line, event: 'recovered', term: 3, votedFor: null, terms: [[0, 0], [1, 2]], ...log },
+    {
+      ...line,
+      event: 'recovered',
+      term: 3,
+      votedFor: null,
+      terms: [
+        [0, 0],
+        [1, 2],
+      ],
+      ...log,
+    },
   ];
   return violationsIn([...boot, ...messages]).map(({ rule }) => rule);
 }
