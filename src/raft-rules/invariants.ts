@@ -250,7 +250,10 @@ export function checkMatchIndex(
   return { rule: 'follower-progress', nodes: [leader, follower], sentence, entry: match, term };
 }
 
-/** Checks that a follower acknowledges only entries that it has compared with its leader's. */
+/**
+ * Checks that a follower acknowledges only entries that it has compared with its leader's.
+ * `offered` includes committed entries, such as an earlier leader's snapshot, which all match.
+ */
 export function checkAckOffered(node: string, leader: string, match: number, offered: number, term: number): Verdict {
   if (match <= offered) {
     return null;

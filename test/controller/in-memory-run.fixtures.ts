@@ -67,7 +67,7 @@ export function testFaultDurations(cases: readonly number[]): void {
         seed: 2,
         rate: 10,
         timeLimitMs,
-        nemeses: ['partition', 'kill', 'pause'],
+        nemeses: ['partition', 'kill', 'pause'].map((name) => (seconds < 10 ? name : `${name}:every=10`)),
       });
       expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(3);
       const durationMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);

@@ -17,7 +17,7 @@ describe('a run in memory', () => {
       ] as const) {
         const overrides = { seed, rate: 20, nodeCount, timeLimitMs: 1000 * seconds, nemeses: ['partition', 'kill'] };
         const correct = await runInMemory(overrides);
-        expect(correct.results.checkers['progress']?.stats?.['healthyWindowsUnderFault']).toBeGreaterThan(0);
+        expect(correct.results.checkers['progress']?.untested).toBeUndefined();
         expect(correct.results.valid, correct.results.summary).toBe(true);
         const { results } = await runInMemory({ ...overrides, bug: 'unanimous-quorum' });
         expect(results.anomalies.map(({ kind }) => kind)).toContain('no-progress');

@@ -28,9 +28,11 @@ import {
 } from './hard-case.ts';
 
 /** The time that a plain fault, a hard case, and any round with its recovery need, in elections. */
-const neededElections = { fault: 1.5, hardCase: 3, round: 6 };
+const neededElections = { fault: 1.5, hardCase: 3, round: 4 };
 /** The time between long faults, in multiples of their length. */
 const longFaultGap = 4;
+/** A fault that comes too late for the time limit still gets this long to show an effect. */
+const overtimeFaultMs = 1000;
 
 export interface PaceSettings {
   readonly random: Random;
@@ -70,7 +72,7 @@ export class PacedScheduler implements RunningNemesis {
       if (paced === undefined) {
         return;
       }
-      const hasTime = this.#hasTimeFor(neededElections.hardCase) && !this.#isLongFaultDue();
+      const hasTime = this.#hasSpareTimeFor(neededElections.hardCase) && !this.#isLongFaultDue();
       const hardCase = leader !== null && hasTime ? this.#agenda.nextCase(paced, leader) : null;
       await (leader !== null && hardCase !== null ? this.#playCase(paced, hardCase, leader) : this.#playFault(paced));
     }
@@ -88,18 +90,21 @@ export class PacedScheduler implements RunningNemesis {
     return !this.#wait.isStopped && this.#wait.remainingMs() > elections * this.#watch.electionMs;
   }
 
+  /** Whether that would still leave a round for each nemesis that has had none. */
+  #hasSpareTimeFor(elections: number): boolean {
+    return this.#hasTimeFor(elections + this.#agenda.waiting.length * neededElections.round);
+  }
+
   #isLongFaultDue(): boolean {
-    return this.#nowMs() >= this.#longFaultDueMs;
+    return this.#hasSpareTimeFor(0) && this.#nowMs() >= this.#longFaultDueMs;
   }
 
   /** Returns undefined if the run is over. */
   #nextNemesis(): PacedNemesis | undefined {
-    const { waiting } = this.#agenda;
     if (this.#wait.isStopped) {
       return undefined;
     }
-    const reserved = neededElections.fault + waiting.length * neededElections.round;
-    return this.#hasTimeFor(reserved) ? this.#agenda.nextNemesis() : waiting[0];
+    return this.#hasSpareTimeFor(neededElections.fault) ? this.#agenda.nextNemesis() : this.#agenda.waiting[0];
   }
 
   /** Lets the cluster recover and serve a little. Resolves to its leader, if it has recovered. */
@@ -178,14 +183,16 @@ export class PacedScheduler implements RunningNemesis {
     const sinceMs = this.#nowMs();
     // A leader may survive the other faults, such as a slow disk, and they need longer to show.
     const disables = nemesis.name in faultVerbs;
-    if (disables && leavesQuorum && leader && hit.includes(leader)) {
+    const forcesFailover = disables && leavesQuorum && hit.some((node) => node === leader);
+    if (forcesFailover && this.#hasTimeFor(1)) {
       const successor = await watch.forLeader(watch.except(...hit), failoverTimeoutMs);
       if (successor !== null) {
         watch.recordFailover(this.#nowMs() - sinceMs);
       }
     } else {
       const isQuick = (disables && leavesQuorum) || nemesis.impact === 'planned-change';
-      await this.#wait.sleep((isQuick ? 1 : 2) * watch.electionMs);
+      const availableMs = Math.max(overtimeFaultMs, this.#wait.remainingMs());
+      await this.#wait.sleep(Math.min(availableMs, (isQuick ? 1 : 2) * watch.electionMs));
     }
     if (leavesQuorum) {
       await watch.forWrites(fewWrites, watch.limitMs - (this.#nowMs() - sinceMs));

@@ -14,7 +14,7 @@
 
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
-import type { Effect } from '../../raft/protocol/events.ts';
+import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
 import { leaderOf, type Progress, type State } from '../../raft/protocol/state.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';
@@ -25,6 +25,7 @@ import {
   overlappingLeaseViolation,
 } from '../../raft-rules/guarantees.ts';
 import {
+  checkAckOffered,
   checkAcknowledgedRetained,
   checkAppendRejection,
   checkCommitQuorum,
@@ -121,6 +122,7 @@ export class ProtocolMonitor {
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
+    const offered = new Map<number, number>();
 
     return {
       onStep: (before, after, events, effects) => {
@@ -133,9 +135,15 @@ export class ProtocolMonitor {
 
         const step = { before, after, events, effects };
         this.#checkStep(node, before, after);
+        recordOffers(offered, events);
         for (const effect of effects) {
           if (effect.type === 'send') {
             this.#checkRejection(node, step, effect);
+          }
+          if (effect.type === 'send' && effect.message.kind === 'append-accepted') {
+            const { matchIndex, term } = effect.message;
+            const known = Math.max(after.commitIndex, offered.get(term) ?? 0);
+            this.#history.check(checkAckOffered(node, effect.to, matchIndex, known, term));
           }
         }
         steps.stepped(step);
@@ -566,4 +574,15 @@ function finalConfiguration(members: Configuration): Configuration {
     const role = { incoming: 'voter', demoted: 'learner', voter: 'voter', learner: 'learner' } as const;
     return [{ ...member, role: role[member.role] }];
   });
+}
+
+/** Tracks, by term, the highest index that a leader has sent or has compared with a node's log. */
+function recordOffers(offered: Map<number, number>, events: readonly Event[]): void {
+  for (const event of events) {
+    const message = event.type === 'receive' ? event.message : null;
+    if (message?.kind === 'append-entries' || message?.kind === 'install-snapshot') {
+      const index = 'snapshot' in message ? message.snapshot.index : message.prevLogIndex + message.entries.length;
+      offered.set(message.term, Math.max(index, offered.get(message.term) ?? 0));
+    }
+  }
 }

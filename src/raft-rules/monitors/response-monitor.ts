@@ -11,6 +11,7 @@ import type { MessageTrace, TracedMember } from '../trace.ts';
 
 interface NodeView {
   readonly log: LogView;
+  readonly commitIndex: number;
   readonly members: readonly TracedMember[];
 }
 
@@ -63,7 +64,7 @@ export class ResponseMonitor {
 
     switch (kind) {
       case 'append-accepted':
-        return checkAckOffered(from, to, index ?? 0, this.#offered.get(term) ?? 0, term);
+        return checkAckOffered(from, to, index ?? 0, Math.max(view.commitIndex, this.#offered.get(term) ?? 0), term);
       case 'vote': {
         const request = this.#staleRequests.get(to);
         return granted === true && request?.term === term ? checkCandidate(request, view.log) : null;

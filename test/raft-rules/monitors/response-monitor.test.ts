@@ -14,7 +14,7 @@ const send = (kind: string, fields: Partial<MessageTrace> = {}) =>
   receive(kind, { event: 'send', from: 'n1', to: 'n2', ...fields });
 
 /** The log of n1 ends at entry 5 of term 2. */
-function rulesBrokenBy(messages: readonly MessageTrace[], hasLeases = false): string[] {
+function rulesBrokenBy(messages: readonly TraceEvent[], hasLeases = false): string[] {
   const members = ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' as const }));
   const log = { index: 5, lastTerm: 2, snapshot: 0, configurations: [{ index: 0, members }] };
   const boot: TraceEvent[] = [
@@ -48,6 +48,19 @@ it('allows an acknowledgement only for entries that were compared', () => {
   const request = receive('append-entries', { index: 3 });
   expect(rulesBrokenBy([request, send('append-accepted', { index: 3 })])).toEqual([]);
   expect(rulesBrokenBy([request, send('append-accepted', { index: 5 })])).toEqual(['follower-progress']);
+});
+
+it("allows acknowledging an earlier leader's snapshot to a new one", () => {
+  const snapshot: TraceEvent = {
+    ...line,
+    event: 'snapshot',
+    index: 9,
+    installed: true,
+    term: 2,
+    members: [],
+    position: 8,
+  };
+  expect(rulesBrokenBy([snapshot, send('append-accepted', { index: 9 })])).toEqual([]);
 });
 
 it('requires a heartbeat after a read has arrived, or a lease', () => {
