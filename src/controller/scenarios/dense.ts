@@ -42,7 +42,10 @@ export function dense(turn: Turn): Plan {
 }
 
 export function plannedChanges(turn: Turn): Plan {
-  return densePlan(turn, [turn.random.pick(candidates(turn, changeKinds))]);
+  const plan = densePlan(turn, [turn.random.pick(candidates(turn, changeKinds))]);
+  const electionMs = turn.system.tuning?.timing?.(turn.options).electionTimeoutMs[0];
+  // A change must not fail the requests in flight, so there should always be some.
+  return electionMs === undefined ? plan : { ...plan, timeLimitMs: 20 * electionMs, rate: Math.ceil(8000 / electionMs) };
 }
 
 /**

@@ -109,12 +109,21 @@ export const scenarios: readonly Scenario[] = [
     ...combining(['network:target=one:fault=reorder:percent=30'], ['transfer:hops=3']),
   },
   {
+    name: 'log-repairs',
+    summary: 'leaders are cut off again and again, and without snapshots their logs are repaired entry by entry',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 12,
+    systemOptions: snapshotsEvery('never'),
+    ...combining(['partition:shape=isolate-leader']),
+  },
+  {
     name: 'interrupted-snapshots',
     summary: 'leaders and followers fail while they transfer and install snapshots',
     mode: 'swarm',
     weight: 0,
     tunedWeight: 16,
-    systemOptions: ({ options }) => ('snapshot-every' in options ? { 'snapshot-every': '4' } : {}),
+    systemOptions: snapshotsEvery('4'),
     ...combining(['kill:target=one', 'power:target=one', 'partition:shape=isolate-one']),
   },
   {
@@ -312,6 +321,10 @@ export function findScenario(name: string | undefined): Scenario | undefined {
 export function describeScenario(name: string): string {
   const scenario = findScenario(name);
   return scenario === undefined ? name : `${name}: ${scenario.summary}`;
+}
+
+function snapshotsEvery(entries: string): NonNullable<Scenario['systemOptions']> {
+  return ({ options }) => ('snapshot-every' in options ? { 'snapshot-every': entries } : {});
 }
 
 function isUntunedInDocker({ backend, system }: ScenarioContext): boolean {
