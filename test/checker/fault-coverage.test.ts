@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { coverageWarnings } from '../../src/checker/health/fault-coverage.ts';
 import type { FaultRecord } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { describePartition } from '../../src/nemesis/faults/partition-shapes.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 
@@ -76,8 +77,10 @@ it('names the links that no fault can cut, once for all nodes', () => {
 
 it('counts every node that lost a link in a ring or a bridge as cut off', () => {
   const five = ['n1', 'n2', 'n3', 'n4', 'n5'];
-  const base = { nemesis: 'partition', description: '', startTime: 0, effective: true, evidence: [], operations: [] };
-  const warnings = (hit: string[]) => coverageWarnings(['partition'], five, [{ ...base, hub: 'n1', hit }], []);
-  expect(warnings(['n3', 'n5'])).toEqual([]);
-  expect(warnings([])).toEqual(['n1 was never cut off']);
+  const base = { nemesis: 'partition', hub: 'n1', startTime: 0, effective: true, evidence: [], operations: [] };
+  const warnings = (description: string) => coverageWarnings(['partition'], five, [{ ...base, description }], []);
+  expect(warnings(describePartition('ring', [five]))).toEqual([]);
+  expect(warnings(describePartition('bridge', [['n2'], ['n1', 'n3'], ['n4', 'n5']]))).toEqual([
+    'n1 and n3 were never cut off',
+  ]);
 });

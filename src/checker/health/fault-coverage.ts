@@ -95,9 +95,10 @@ export function missedTargets(
   });
 }
 
-/** A bridge cuts links of every node but its hub. In a ring, even the hub has lost some. */
-function targetsOf({ hit = [], hub }: FaultRecord, nodes: readonly string[]): readonly string[] {
-  return hub === undefined ? hit : nodes.filter((node) => node !== hub || hit.length > 0);
+/** A bridge cuts links of all nodes but those in its middle. A ring cuts some of each. */
+function targetsOf({ hit = [], hub, description }: FaultRecord, nodes: readonly string[]): readonly string[] {
+  const middle = description.split(', bridged by ')[1]?.split(' ') ?? [];
+  return hub === undefined ? hit : nodes.filter((node) => !middle.includes(node));
 }
 
 function isLeaderKnown(faults: readonly FaultRecord[], leaderships: readonly Leadership[]): boolean {

@@ -158,5 +158,9 @@ export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): La
     const slice = `${kind} ${Math.floor((atNs / endNs) * sliceCount)}`;
     marks.set(slice, { kind, atNs, description, count: (marks.get(slice)?.count ?? 0) + 1 });
   }
-  return [...marks.values()];
+
+  // An installed snapshot always brings its members along, which need not have changed.
+  const isImplied = (key: string): boolean =>
+    key.startsWith('members') && marks.has(key.replace('members', 'installed'));
+  return [...marks].filter(([key]) => !isImplied(key)).map(([, mark]) => mark);
 }
