@@ -11,6 +11,7 @@ import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results 
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
+import { hardCases as knownCases } from '../nemesis/paced/agenda.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
 import type { RunData } from './input.ts';
 
@@ -153,10 +154,12 @@ function countDeposedReads(operations: readonly Operation[]): number {
   return count;
 }
 
-/** The names of the hard cases that were played, but never reached. */
-export function unreachedCases({ hardCases = [] }: Results): string[] {
+/** The names of the hard cases that were not reached, of the nemeses that played any. */
+export function unreachedCases({ hardCases = [], faults }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
-  return [...new Set(hardCases.map(({ name }) => name))].filter((name) => !reached.has(name));
+  const players = new Set(hardCases.flatMap((played) => played.faults.map((index) => faults[index]?.nemesis)));
+  const expected = knownCases.filter(({ nemeses }) => nemeses.some((nemesis) => players.has(nemesis)));
+  return [...new Set([...hardCases, ...expected].map(({ name }) => name))].filter((name) => !reached.has(name));
 }
 
 function untestedSituations(results: Results, missed: readonly string[]): string[] {

@@ -183,8 +183,8 @@ export interface SystemDefinition<Options extends string = string> {
   /**
    * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is
    * given. A name such as `kill` covers all its faults, including the kill of all nodes at once;
-   * `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`; in a swarm,
-   * to every nemesis that the system supports.
+   * `kill:target=one` covers only those. Defaults to `partition`, `kill`, `pause` and what
+   * `administration` allows; in a swarm, to every nemesis that the system supports.
    */
   readonly survives?: readonly string[];
   /**

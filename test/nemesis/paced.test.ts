@@ -25,7 +25,7 @@ const systemOf = (definition: SystemDefinition) => ({ module: '<other>', definit
 const { observer: _observer, tuning: _tuning, ...opaque } = raft;
 
 it.each([
-  ['partition', 18_000],
+  ['partition', 22_000],
   ['pause', 10_000],
   ['kill', 10_000],
 ] as const)('%s reaches all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
@@ -43,17 +43,23 @@ it('says so if a case is not reached', async () => {
 });
 
 it('keeps to the options of a nemesis, and makes some faults long', async () => {
-  const { faults, reached } = await run('kill:target=leader', { nodeCount: 3, timeLimitMs: 28_000, rate: 20 });
+  const { faults, reached } = await run('kill:target=leader', { nodeCount: 3, timeLimitMs: 15_000, rate: 20 });
   expect(reached.size).toBe(0);
   expect(faults.map(({ hit }) => hit)).toEqual(faults.map(({ leader }) => [leader]));
-  expect(faults.length).toBeGreaterThan(10);
-  expect(faults.filter((fault) => secondsOf(fault) > 4.9)).toHaveLength(1);
+  expect(faults.length).toBeGreaterThan(6);
+  expect(faults.filter((fault) => secondsOf(fault) > 3.5)).toHaveLength(1);
 });
 
 it('measures a failover of an unknown system, and then plays hard cases by its status', async () => {
   const { faults, reached } = await run('pause', { system: systemOf(opaque), nodeCount: 3, timeLimitMs: 15_000 });
   expect(secondsOf(faults[0]!)).toBeGreaterThan(4.9);
   expect(reached.size).toBe(3);
+});
+
+it('leaves the test of failover to an earlier nemesis with a schedule', async () => {
+  const { faults } = await run('partition:every=8,clock', { system: systemOf(opaque), nodeCount: 3, rate: 20 });
+  expect(faults[0]?.nemesis).toBe('partition');
+  expect(faults[1]?.startTime).toBeGreaterThan(faults[0]!.endTime!);
 });
 
 it('is paced by writes without a status', async () => {

@@ -30,7 +30,7 @@ export function watchSteps(cluster: Cluster, record: RecordOperation): () => Pro
 /**
  * Polls each node 2 to 10 times a second to see whether it leads. Role changes are recorded as
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
- * because their roles can be read from the traces. `rules` and `steps` get every response. Returns
+ * because their roles can be read from the traces. `rules` and `steps` get the responses. Returns
  * a function that stops the polling.
  */
 export function watchRoles(
@@ -47,6 +47,7 @@ export function watchRoles(
   const poll = async (node: string): Promise<void> => {
     const roles = new RoleRecorder(node, record, { recordsCommits: rules !== null });
     let silences = 0;
+    let rulesDueNs = 0;
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
       const sentNs = cluster.clock.nowNs();
@@ -61,7 +62,11 @@ export function watchRoles(
         silences++;
       } else if (starts === cluster.startCount(node)) {
         const incarnation = `${starts} ${status.boot ?? silences}`;
-        rules?.add(status, incarnation, cluster.clock.nowNs());
+        // The rules count polls to allow for a start, so faster polls must not shorten that time.
+        if (sentNs >= rulesDueNs) {
+          rulesDueNs = sentNs + rolePollMs * 1e6;
+          rules?.add(status, incarnation, cluster.clock.nowNs());
+        }
         reactions.observeStatus(status);
       }
 

@@ -117,14 +117,24 @@ function scheduleNemeses(run: Run, ports: FaultDeps): readonly RunningNemesis[] 
   const endNs = startNs + timeLimitMs * 1e6;
   const testsFailover = run.failoverTest !== undefined;
   const windows = faultWindows(schedules, startNs, endNs, testsFailover);
+  // The first fault tests failover. It belongs to the first nemesis that has repeated faults.
+  const first = all.find(({ schedule }) => 'everyMs' in schedule && !isDense(schedule) && !schedule.fromMs);
+  const isPacedFirst = first !== undefined && paced.includes(first);
   const running = inRounds.map(({ name, nemesis, random }, index) => {
-    const injectsFirstFault = windows[index]!.injectsFirstFault && paced.length === 0;
+    const injectsFirstFault = windows[index]!.injectsFirstFault && !isPacedFirst;
     const timing = { ...windows[index]!, injectsFirstFault, random: random.fork('gaps') };
     return scheduleNemesis(name, nemesis, ports, timing);
   });
   if (paced.length > 0) {
     const maxElectionTimeoutMs = options.system.timing?.electionTimeoutMs[1];
-    running.push(new PacedScheduler(paced, ports, { random: run.random.fork('pace'), endNs, maxElectionTimeoutMs }));
+    running.push(
+      new PacedScheduler(paced, ports, {
+        random: run.random.fork('pace'),
+        endNs,
+        maxElectionTimeoutMs,
+        injectsFirstFault: isPacedFirst,
+      }),
+    );
   }
 
   const dense = all.flatMap(({ name, nemesis, schedule }) => (isDense(schedule) ? [{ name, nemesis, schedule }] : []));

@@ -138,13 +138,17 @@ function pacedStandard(turn: Turn): Plan {
 
 /** All else that a system supports, unless it lists what it survives. */
 function optionalFaults(turn: Turn): readonly NemesisSpec[] {
-  if (turn.system.survives !== undefined) {
+  const { survives: claimed, tuning } = turn.system;
+  if (claimed !== undefined) {
     return [];
   }
   // In Docker, `network` needs kernel modules that the host may lack, and a rolling restart
   // takes as long as several other faults.
-  const general = turn.backend === 'sim' ? ['network', 'restart'] : [];
-  return [...nightlyFaults(turn), ...general.map(parseNemesis)].filter((spec) => fitsCluster(turn, spec));
+  const general = turn.backend === 'sim' && tuning?.defaults !== undefined ? ['network', 'restart'] : [];
+  const unsafe = tuning?.unsafeFaults?.(turn.options) ?? [];
+  return [...nightlyFaults(turn), ...general.map(parseNemesis)].filter(
+    (spec) => !unsafe.includes(spec.name) && fitsCluster(turn, spec),
+  );
 }
 
 function timedStandard(turn: Turn): Plan {

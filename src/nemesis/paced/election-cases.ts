@@ -11,6 +11,7 @@ import {
   fewWrites,
   type HardCase,
   missed,
+  noIndexes,
   noSuccessor,
   noWrites,
   reached,
@@ -31,7 +32,11 @@ const laggingCandidate: HardCase = {
 
     // Only the candidate still reaches a majority, so it is the one on which the voters decide.
     await context.separate(leader, ...voters);
-    const ownEnd = logEndOf(await watch.status(candidate)) ?? -1;
+    const ownEnd = logEndOf(await watch.status(candidate));
+    if (ownEnd === undefined) {
+      await awaitCampaign(context, candidate, voters);
+      return noIndexes;
+    }
     const ahead = (await watch.statuses(voters)).filter((voter) => (logEndOf(voter) ?? 0) > ownEnd);
     return ahead.length === 0 ? missed(`${candidate} did not lag`) : awaitCampaign(context, candidate, voters);
   },
@@ -75,8 +80,8 @@ async function awaitCampaign(
   candidate: string,
   voters: readonly string[],
 ): Promise<CaseResult> {
-  // Without the field `leader`, the time that passes here is the only evidence of a campaign.
-  const hasTimedOut = ({ leader, term }: ReportedStatus): boolean => !leader || term > initial.term;
+  const hasTimedOut = ({ leader, term }: ReportedStatus): boolean =>
+    leader === null || leader === '' || term > initial.term;
   const winner = await watch.forStatus(
     [candidate, ...voters],
     ({ isLeader, node }) => isLeader && (node === candidate || voters.length === 1),
@@ -89,7 +94,7 @@ async function awaitCampaign(
   if (status?.leader && voters.includes(status.leader)) {
     return missed(`${status.leader} was elected first`);
   }
-  return status !== null && hasTimedOut(status) ? reached('rejected') : missed(`${candidate} did not campaign`);
+  return status !== null && hasTimedOut(status) ? reached('rejected') : missed(`${candidate} was not seen to campaign`);
 }
 
 /** A leader gets reads and writes after its successor has committed (section 8). */
@@ -127,7 +132,7 @@ const interruptedElection: HardCase = {
   name: 'interrupted-election',
   nemeses: ['pause', 'kill'],
   needs: 'leader',
-  title: ({ nemesis }) => (nemesis === 'kill' ? 'a voter restarts in an election' : 'a candidate is paused'),
+  title: ({ nemesis }) => (nemesis === 'kill' ? 'a node restarts in an election' : 'a candidate is paused'),
   play: async (context) => {
     const { nemesis, leader, followers, watch, random } = context;
     // An election is over before a poll can show it, unless it lacks a majority.
@@ -151,7 +156,8 @@ const interruptedElection: HardCase = {
     if (statuses.some((status) => status.isLeader || followers.includes(status.leader ?? leader))) {
       return missed(`the election was over before ${victim} was ${faultVerbs[nemesis]}`);
     }
-    return reached(`${victim} ${faultVerbs[nemesis]} while ${candidate} campaigned`);
+    const hasNewTerm = statuses.some(({ term }) => term > context.initial.term);
+    return reached(`${victim} ${faultVerbs[nemesis]} ${hasNewTerm ? 'during the vote' : 'before any vote was seen'}`);
   },
 };
 

@@ -55,6 +55,7 @@ export function missed(reason: string): CaseResult {
 }
 
 export const noSuccessor = missed('no successor was elected');
+export const noIndexes = missed('the status has no indexes to prove it');
 export const noWrites = missed('no write was acknowledged');
 
 /** One acknowledgement may be for a write from before the fault. A few prove new commits. */

@@ -3,7 +3,16 @@
 
 import type { ReportedStatus } from '../../cluster/status.ts';
 import { logEndOf } from './cluster-watch.ts';
-import { faultVerbs, fewWrites, type HardCase, missed, noSuccessor, noWrites, reached } from './hard-case.ts';
+import {
+  faultVerbs,
+  fewWrites,
+  type HardCase,
+  missed,
+  noIndexes,
+  noSuccessor,
+  noWrites,
+  reached,
+} from './hard-case.ts';
 
 /** Of a bare majority, hardly any node has the latest commits, and all are needed for the next. */
 const bareMajority: HardCase = {
@@ -59,10 +68,13 @@ const rivalLogs: HardCase = {
     }
 
     await watch.forWrites(fewWrites);
-    if (isAllCommitted(old) || isAllCommitted(await watch.status(second))) {
+    if (old?.lastIndex === undefined || old.commitIndex === undefined) {
+      return noIndexes;
+    }
+    if (!hasUncommitted(old) || !hasUncommitted(await watch.status(second))) {
       return missed('one of them had no uncommitted entries');
     }
-    const isInherited = minority.includes(third.node) && old?.lastIndex !== undefined;
+    const isInherited = minority.includes(third.node);
     return reached(
       isInherited
         ? `${third.node} elected with the older entries, as in figure 8`
@@ -72,8 +84,8 @@ const rivalLogs: HardCase = {
 };
 
 /** False if the status does not tell. */
-function isAllCommitted(status: ReportedStatus | null): boolean {
-  return status?.lastIndex !== undefined && status.lastIndex === status.commitIndex;
+function hasUncommitted(status: ReportedStatus | null): boolean {
+  return status?.commitIndex !== undefined && (status.lastIndex ?? 0) > status.commitIndex;
 }
 
 /** A leader inherits entries that only a minority has, and must commit them (section 5.4.2). */
@@ -87,7 +99,7 @@ const inheritedEntries: HardCase = {
     // Nobody has a majority, so the leader's entries get no rivals.
     const [isolation] = await Promise.all([context.disable(leader), context.separate(...followers)]);
     const old = await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
-    if (old === null || isAllCommitted(old)) {
+    if (!hasUncommitted(old)) {
       return missed(`${leader} did not step down with uncommitted entries`);
     }
 

@@ -37,6 +37,8 @@ const overtimeFaultMs = 1000;
 export interface PaceSettings {
   readonly random: Random;
   readonly endNs: number;
+  /** False if a nemesis with a schedule tests failover, which paced faults must not disturb. */
+  readonly injectsFirstFault: boolean;
   /** Undefined if the system does not state it. Its failovers are then measured. */
   readonly maxElectionTimeoutMs: number | undefined;
 }
@@ -49,6 +51,7 @@ export class PacedScheduler implements RunningNemesis {
   readonly #agenda: Agenda;
   readonly #active = new Set<CaseFault>();
   readonly #hits = new Map<string, number>();
+  readonly #injectsFirstFault: boolean;
   #longFaultDueMs: number;
 
   constructor(nemeses: readonly PacedNemesis[], ports: FaultDeps, settings: PaceSettings) {
@@ -57,11 +60,19 @@ export class PacedScheduler implements RunningNemesis {
     this.#wait = new Waits(ports.cluster, settings.endNs);
     this.#watch = new ClusterWatch(ports, this.#wait, settings.maxElectionTimeoutMs);
     this.#agenda = new Agenda(nemeses, settings.random.fork('agenda'));
-    this.#longFaultDueMs = this.#nowMs() + longFaultGap * this.#watch.limitMs;
+    this.#injectsFirstFault = settings.injectsFirstFault;
+
+    // A short run ends with its long fault, unless that would take more than a third of it.
+    const { limitMs } = this.#watch;
+    const lastChanceMs = Math.max(2 * limitMs, this.#wait.remainingMs() - limitMs);
+    this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * limitMs, lastChanceMs);
   }
 
   async run(): Promise<void> {
     const { failoverTest } = this.#ports;
+    if (failoverTest !== undefined && !this.#injectsFirstFault) {
+      await this.#wait.poll(this.#wait.remainingMs(), async () => failoverTest.isDone || null);
+    }
     if (failoverTest !== undefined || !this.#watch.showsElections) {
       await this.#testFailover();
     }
