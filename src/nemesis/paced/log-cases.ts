@@ -104,8 +104,8 @@ const inheritedEntries: HardCase = {
     }
 
     await isolation.heal();
-    const heir = await watch.forStatus([leader], ({ isLeader, term }) => isLeader && term > initial.term);
-    if (heir === null) {
+    const heir = await watch.forStatus(watch.nodes, ({ isLeader, term }) => isLeader && term > initial.term);
+    if (heir?.node !== leader) {
       return missed(`${leader} was not elected again`);
     }
     return (await watch.forWrites(1)) ? reached(`committed in term ${heir.term}`) : noWrites;
