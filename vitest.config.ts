@@ -59,7 +59,7 @@ function built(test: ProjectConfig, ...setups: string[]) {
 
 /** Most quick files share processes, because loading the harness takes longer than they do. */
 function quickProjects(fromSource: string[]) {
-  const exclude = [docker, slow, kubernetes];
+  const exclude = [...configDefaults.exclude, docker, slow, kubernetes];
   return [
     built({ name: 'docker', include: [docker], isolate: false }, dockerSetup),
     built({ name: 'isolated', include: isolated, exclude }),

@@ -50,8 +50,8 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
 }
 
 /**
- * Dense partitions and pauses end long before the usual timeout, so only impatient callers ever give
- * up. After a single fault, only patient ones are still waiting when the cluster must serve again.
+ * Dense partitions and pauses end long before the usual timeout, so only impatient callers give up.
+ * After a single fault, only patient ones are still waiting when the cluster must serve again.
  */
 function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo): SystemOptions {
   const [minElectionMs] = raftSettings(options).timing.electionTimeoutMs;

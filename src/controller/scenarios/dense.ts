@@ -42,9 +42,18 @@ export function dense(turn: Turn): Plan {
 }
 
 export function plannedChanges(turn: Turn): Plan {
-  const plan = densePlan(turn, [turn.random.pick(candidates(turn, changeKinds))]);
+  return busyPlan(turn, turn.random.pick(candidates(turn, changeKinds)));
+}
+
+export function diskErrors(turn: Turn): Plan {
+  // A brief fault fails one call, and lets the code that mishandles the error go on.
+  return busyPlan(turn, nemesisSpec('disk', { target: 'one', fault: 'eio', for: '15ms' }));
+}
+
+/** A shorter run under more load, for a fault that only affects the requests in flight. */
+function busyPlan(turn: Turn, fault: NemesisSpec): Plan {
+  const plan = densePlan(turn, [fault]);
   const electionMs = turn.system.tuning?.timing?.(turn.options).electionTimeoutMs[0];
-  // A change must not fail the requests in flight, so there should always be some.
   return electionMs === undefined ? plan : { ...plan, timeLimitMs: 20 * electionMs, rate: Math.ceil(8000 / electionMs) };
 }
 

@@ -2,8 +2,8 @@
 // Consecutive seeds take turns at the rows that apply, by weight (rotation.ts). Seed 1 gets the
 // first. To add a scenario, add a row here and in docs/reference/faults.md.
 //
-// Weights count runs, whose costs differ. With the tuned weights, the built-in node spends about four
-// fifths of its CPU time on dense faults, and the rest on long faults and heavy loads. After a
+// Weights count runs, whose costs differ. With the tuned weights, the built-in node spends about
+// four fifths of its CPU time on dense faults, and the rest on long faults and heavy loads. After a
 // change, measure with `npm run mutants`.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
@@ -14,6 +14,7 @@ import {
   allowsPlannedChanges,
   combining,
   dense,
+  diskErrors,
   longOutage,
   plannedChanges,
   tornWrites,
@@ -141,9 +142,11 @@ export const scenarios: readonly Scenario[] = [
     name: 'disk-errors',
     summary: 'reads, writes and syncs fail for a moment',
     mode: 'swarm',
+    applies: (context) => isReplicated(context) && allows(context, 'disk'),
     weight: 0,
     tunedWeight: 8,
-    ...combining(['disk:target=one:fault=eio:for=10ms']),
+    isDense: true,
+    plan: diskErrors,
   },
   {
     name: 'planned-changes',
