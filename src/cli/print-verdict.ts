@@ -136,7 +136,7 @@ function describeFinding(
   const notes: Note[] = [];
   const [exampleIndex] = finding.anomalies;
   const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
-  if (example !== undefined) {
+  if (example !== undefined && !cause?.includes(example.sentence.replace(/\.$/, ''))) {
     notes.push(['example', describeExample(example)]);
   }
 

@@ -30,7 +30,7 @@ export class ResponseMonitor {
   /** By term, the highest index that its leader has sent, or has compared with this node's log. */
   readonly #offered = new Map<number, number>();
   /** By candidate, its latest request if its log was behind when that arrived. */
-  readonly #staleRequests = new Map<string, MessageTrace>();
+  readonly #staleRequests = new Map<string, { readonly request: MessageTrace; readonly violation: RuleViolation }>();
   readonly #reads = new Map<string, ForwardedRead>();
   /** By follower, the position of the last message to it, and of the last before its response. */
   readonly #asked = new Map<string, number>();
@@ -48,8 +48,11 @@ export class ResponseMonitor {
       this.#offered.set(term, Math.max(index ?? 0, this.#offered.get(term) ?? 0));
     } else if (followerKinds.includes(kind)) {
       this.#answered.set(from, this.#asked.get(from) ?? 0);
-    } else if (kind === 'request-vote' && view !== undefined && checkCandidate(message, view.log) !== null) {
-      this.#staleRequests.set(from, message);
+    } else if (kind === 'request-vote' && view !== undefined) {
+      const violation = checkCandidate(message, view.log);
+      if (violation !== null) {
+        this.#staleRequests.set(from, { request: message, violation });
+      }
     } else if (kind === 'forward-read' && view !== undefined && !this.#reads.has(`${from} ${requestId}`)) {
       this.#reads.set(`${from} ${requestId}`, { position: this.#position, members: view.members });
     }
@@ -66,8 +69,10 @@ export class ResponseMonitor {
       case 'append-accepted':
         return checkAckOffered(from, to, index ?? 0, Math.max(view.commitIndex, this.#offered.get(term) ?? 0), term);
       case 'vote': {
-        const request = this.#staleRequests.get(to);
-        return granted === true && request?.term === term ? checkCandidate(request, view.log) : null;
+        // By now the winner may have replaced the log, so the sentence describes the earlier one.
+        const stale = this.#staleRequests.get(to);
+        const isGranted = granted === true && stale?.request.term === term;
+        return isGranted && checkCandidate(stale.request, view.log) !== null ? stale.violation : null;
       }
       case 'read-index':
         return this.#checkRead(message, view);
