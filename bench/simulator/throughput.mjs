@@ -23,12 +23,14 @@ import { HistoryWriter } from '../../dist/history/writer.js';
 import { parseNemesis } from '../../dist/nemesis/spec.js';
 import { EventQueue } from '../../dist/simulator/world/event-queue.js';
 
-// The list is fixed, so that figures of different commits can be compared.
+// The faults and the load are fixed, so that figures of different commits can be compared.
 const nemeses = 'partition pause kill power network disk clock membership transfer upgrade restart'.split(' ');
+const workload = { workload: 'broadcast', options: { reads: 0 } };
+const load = { rate: 200, concurrency: { perNode: 2 }, systemOptions: { 'snapshot-every': '1000' } };
 
 async function simulate(seed, minutes) {
-  const code = await loadCode({ nemeses: nemeses.map(parseNemesis) });
-  const options = resolveSpec({ backend: 'sim', ...code, rate: 200, timeLimitMs: minutes * 60_000 }, seed);
+  const code = await loadCode({ workload, nemeses: nemeses.map((name) => parseNemesis(`${name}:every=10`)) });
+  const options = resolveSpec({ backend: 'sim', ...code, ...load, timeLimitMs: minutes * 60_000 }, seed);
   const cluster = createSimulation(options, { traced: false });
   const run = { writer: null, historyBytes: 0 };
   const sink = {

@@ -20,7 +20,7 @@ const regressions: readonly (readonly [what: string, seed: number, given: TestRe
       ],
       rate: 50,
       concurrency: { count: 20 },
-      systemOptions: { 'election-timeout': '80ms..160ms', heartbeat: '20ms' },
+      systemOptions: { 'election-timeout': '80ms..160ms', heartbeat: '20ms', 'snapshot-every': '1000' },
       latencyUs: { link: [10, 50], sync: [500, 30_000] },
     },
   ],
@@ -69,6 +69,8 @@ const regressions: readonly (readonly [what: string, seed: number, given: TestRe
       nemeses: ['disk:target=all:fault=slow:delay=6000ms:at=1:for=20', 'kill:signal=term:at=2:for=10'],
       timeLimitMs: 25_000,
       rate: 10,
+      concurrency: { count: 6 },
+      systemOptions: { 'snapshot-every': '1000' },
     },
   ],
 ];
