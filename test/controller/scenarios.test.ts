@@ -53,7 +53,16 @@ describe('--nemesis in a swarm', () => {
     const faults = specs.flatMap(nemesesIn).map((spec) => /^(partition|kill:target=leader)(:|$)/.exec(spec)?.[1]);
     expect(new Set(faults)).toEqual(new Set(['partition', 'kill:target=leader']));
     expect(new Set(specs.map(({ scenario }) => scenario))).toEqual(
-      new Set(['dense', 'log-repairs', 'interrupted-snapshots', 'long-outage', 'hard-cases', 'mixed', 'calm', 'heavy-load']),
+      new Set([
+        'dense',
+        'log-repairs',
+        'interrupted-snapshots',
+        'long-outage',
+        'hard-cases',
+        'mixed',
+        'calm',
+        'heavy-load',
+      ]),
     );
   });
 

@@ -13,7 +13,12 @@ import { finishWorkload } from '../../src/workload/final-reads.ts';
 import type { WorkloadRun } from '../../src/workload/workload.ts';
 
 /** None of these nodes crashes. */
-const crashes = new CrashMonitor({ nodes: ['n1', 'n2'], system: {}, startCount: () => 1, onCrash: () => undefined } as unknown as Cluster);
+const crashes = new CrashMonitor({
+  nodes: ['n1', 'n2'],
+  system: {},
+  startCount: () => 1,
+  onCrash: () => undefined,
+} as unknown as Cluster);
 
 /**
  * Checks the clients of two healthy nodes. The second node returns these responses, one per

@@ -54,7 +54,9 @@ export function diskErrors(turn: Turn): Plan {
 function busyPlan(turn: Turn, fault: NemesisSpec): Plan {
   const plan = densePlan(turn, [fault]);
   const electionMs = turn.system.tuning?.timing?.(turn.options).electionTimeoutMs[0];
-  return electionMs === undefined ? plan : { ...plan, timeLimitMs: 20 * electionMs, rate: Math.ceil(8000 / electionMs) };
+  return electionMs === undefined
+    ? plan
+    : { ...plan, timeLimitMs: 20 * electionMs, rate: Math.ceil(8000 / electionMs) };
 }
 
 /**

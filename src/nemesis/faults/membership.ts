@@ -119,9 +119,9 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
       const confirmations: Confirmation[] = [];
       for (const stage of stages) {
         const changed = await changeMembership(cluster, stage, changeTimeoutMs * cluster.timeScale);
-        // After a failed request, ask the nodes anyway, but do not wait for them to agree.
-        const waitMs = changed.ok ? confirmTimeoutMs * cluster.timeScale : 0;
-        const confirmedBy = await awaitMembership(cluster, stage, waitMs);
+        // A request that timed out may still be on its way. It gets the same time to take effect,
+        // or it could undo the heal, and the removed node would be blamed for lagging.
+        const confirmedBy = await awaitMembership(cluster, stage, confirmTimeoutMs * cluster.timeScale);
         confirmations.push({ stage, confirmedBy, error: changed.ok ? undefined : changed.error.message });
       }
 

@@ -25,8 +25,8 @@ import {
   overlappingLeaseViolation,
 } from '../../raft-rules/guarantees.ts';
 import {
-  checkAckOffered,
   checkAcknowledgedRetained,
+  checkAckOffered,
   checkAppendRejection,
   checkCommitQuorum,
   checkCommitTerm,

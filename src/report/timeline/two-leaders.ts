@@ -54,7 +54,12 @@ export function findLeaderships({ traces, test }: ReportInput, endNs: number): L
     return segments.map(({ term, fromNs, toNs }) => {
       // A node that is down claims nothing.
       const silentFromNs = silences.find((silence) => silence.toNs > fromNs)?.fromNs ?? toNs;
-      return { node, name: term === null ? node : `${node} (term ${term})`, fromNs, toNs: Math.min(toNs, silentFromNs) };
+      return {
+        node,
+        name: term === null ? node : `${node} (term ${term})`,
+        fromNs,
+        toNs: Math.min(toNs, silentFromNs),
+      };
     });
   });
 }
