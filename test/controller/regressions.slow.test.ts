@@ -73,6 +73,30 @@ const regressions: readonly (readonly [what: string, seed: number, given: TestRe
       systemOptions: { 'snapshot-every': '1000' },
     },
   ],
+  [
+    'a removal that had timed out took effect after the heal, and the removed node was blamed for lagging',
+    2_001_441,
+    {
+      backend: 'sim',
+      workload: 'lock-set',
+      nemeses: ['membership:target=one:shape=replace:every=dense', 'partition:shape=isolate-one:every=dense'],
+      timeLimitMs: 2400,
+      rate: 34,
+      concurrency: { count: 20 },
+      opTimeoutMs: [960, 960],
+      systemOptions: {
+        'election-timeout': '60ms..120ms',
+        heartbeat: '25ms',
+        'request-timeout': '120ms',
+        'lease-clock-drift': '0.1',
+        'snapshot-every': '10',
+        limits:
+          'segmentBytes=10000,chunkBytes=16,maxUncommittedBytes=10000,maxEntriesPerMessage=1,maxInflightMessages=1',
+        application: 'disk',
+      },
+      latencyUs: { link: [60, 600], sync: [480, 4800] },
+    },
+  ],
 ];
 
 it.each(regressions)('%s (seed %i)', async (_description, seed, request) => {

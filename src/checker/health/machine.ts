@@ -12,8 +12,8 @@ export interface DelayTolerance {
   readonly controllerMs: number;
   /**
    * The delay in milliseconds above which an overloaded machine is assumed to slow the run
-   * proportionally. For example, at twice this delay, half of the time counts as lost. Omitted if
-   * the nodes' timeouts are known, because the nodes then tolerate any delay up to `nodesMs`.
+   * proportionally. For example, at twice this delay, half of the time counts as lost. Without it,
+   * the nodes tolerate any delay up to `nodesMs`.
    */
   readonly slowThresholdMs?: number;
   /** Advice shown to users whose machine exceeded these limits, written as full sentences. */

@@ -30,8 +30,11 @@ export function delayToleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs
     };
   }
   const [minMs, maxMs] = timing.electionTimeoutMs;
+  const nodesMs = minMs - timing.heartbeatIntervalMs;
   return {
-    nodesMs: minMs - timing.heartbeatIntervalMs,
+    nodesMs,
+    // A vote or an acknowledgement waits for two nodes in turn, so their delays add up.
+    slowThresholdMs: nodesMs / 2,
     controllerMs: opTimeoutMs / 2,
     remedy:
       `Election timeouts are ${minMs} to ${maxMs} ms. Increase them (for raft: --option election-timeout=2s..4s), use fewer nodes ` +
