@@ -61,9 +61,6 @@ function rowOf({ name, what, like, tallies }) {
   const costs = (format) => tallies.map((tally) => (tally.finds.length > 0 ? format(tally) : `> ${format(tally)}`));
   const finds = tallies.flatMap((tally) => tally.finds);
   const notes = finds.map(({ anomaly, scenario }) => `${anomaly} (${scenario})`);
-  if (tallies.some(({ isTooSlow }) => isTooSlow)) {
-    notes.push('given up as too slow');
-  }
 
   const cells = [
     `\`${name}\``,

@@ -25,7 +25,7 @@ export class Search {
   /** The options are `{ cpuS, groups, keepGoing, print }`. */
   constructor(mutants, workers, options) {
     const counts = { runs: 0, reached: 0, unknown: 0, events: 0, cpuS: 0, alone: 0, diverged: 0, suspected: 0 };
-    this.tallies = mutants.map((mutant) => ({ mutant, finds: [], isTooSlow: false, ...counts }));
+    this.tallies = mutants.map((mutant) => ({ mutant, finds: [], ...counts }));
     this.#workers = workers;
     this.#options = options;
   }
@@ -50,7 +50,7 @@ export class Search {
 
   #open() {
     const { cpuS, keepGoing } = this.#options;
-    return this.tallies.filter((tally) => tally.cpuS < cpuS && !tally.isTooSlow && (keepGoing || !tally.finds.length));
+    return this.tallies.filter((tally) => tally.cpuS < cpuS && (keepGoing || !tally.finds.length));
   }
 
   /** Mutants that usually change the history may mask others, so they stay out of group 0. */
@@ -158,8 +158,7 @@ export class Search {
     const { mutant, events, cpuS } = tally;
     const { outcome, anomaly, sentence } = run;
     if (outcome === 'too slow') {
-      tally.isTooSlow = true;
-      this.#options.print(`gave up ${mutant.name}: seed ${seed} is too slow`);
+      this.#options.print(`stopped seed ${seed}, which is too slow with ${mutant.name}`);
     } else if (outcome === 'failed') {
       tally.finds.push({ seed, scenario, anomaly, events, cpuS });
       const cost = `${events} events, ${cpuS.toFixed(1)} CPU s`;
