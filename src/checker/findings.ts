@@ -294,7 +294,7 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
     return `A session guarantee was violated (${kind})`;
   }
   if (isProtocolRule(kind)) {
-    return `The Raft invariant ${kind} was violated`;
+    return `A Raft invariant was violated (${kind})`;
   }
   const isCycle = ['G0', 'G1c', 'G2', 'G-'].some((prefix) => kind.startsWith(prefix));
   if (isCycle) {

@@ -201,7 +201,7 @@ export class ExplanationBuilder {
   reachAnomaly(): void {
     const { rule, untilNs } = this.#focus;
     if (rule !== null) {
-      const text = `Protocol invariant violated: ${rule.sentence}`;
+      const text = `Raft invariant violated: ${rule.sentence}`;
       const nodes = rule.nodes.slice(0, 1);
       this.#addStep({ timeNs: untilNs, kind: 'event', nodes, text, priority: 1, isCited: true, isViolation: true });
     }

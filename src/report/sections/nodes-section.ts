@@ -47,7 +47,7 @@ const symbolLabels = {
   'role follower': 'follower',
   'role mixed': 'many changes',
   silent: 'unresponsive',
-  commit: 'commit index',
+  commit: 'commit index (the last one is on the left)',
   'mark snapshot': 'snapshot',
   'mark installed': 'snapshot installed',
   'mark members': 'membership change',
