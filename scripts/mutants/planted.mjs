@@ -474,8 +474,8 @@ export const mistakes = [
     what: 'a node that missed a membership change rejects the added members, even if one of them is the leader or needs its vote',
     like: 'baidu/braft#209',
     file: 'transport/roster',
-    from: 'if (isAuthenticated) {',
-    to: 'if (isAuthenticated && this.#configurationIndex === null) {',
+    from: 'configurationIndex > (this.#configurationIndex ?? 0)',
+    to: '(configurationIndex > 0 && this.#configurationIndex === null)',
   },
   {
     name: 'session-acknowledges-open-messages',

@@ -32,6 +32,7 @@ const configKeys = [
   'stateMachine',
   'compaction',
   'requestTimeoutMs',
+  'secret',
   'tls',
   'leaseClockDrift',
   'seed',
@@ -78,10 +79,34 @@ export function resolveConfig(config: RaftConfig) {
     listen: parseAddressOption('listen', config.listen ?? address),
     clientAddress: config.clientAddress ?? null,
     compaction: resolveCompaction(config.compaction),
+    secret: resolveSecret(config),
     tls: config.tls === undefined ? null : loadTls(config.tls),
     leaseClockDrift: resolveDrift(config.leaseClockDrift ?? null, timing),
     seed: resolveSeed(config.seed ?? null),
   };
+}
+
+/** An eavesdropper can test guesses of a pre-shared key offline, so a password would not do. */
+const minSecretLength = 32;
+
+/** Its errors never quote the secret. */
+function resolveSecret(config: RaftConfig): string | null {
+  // An explicit `undefined` is usually an unset environment variable, and must not open the port.
+  if (!('secret' in config)) {
+    return null;
+  }
+  const { secret, tls } = config;
+  const remedy = 'Pass the same output of `openssl rand -hex 32` on all nodes, or omit it.';
+  if (typeof secret !== 'string') {
+    throw badConfig('secret', secret === undefined ? 'undefined' : 'not a string', remedy);
+  }
+  if (secret.length < minSecretLength) {
+    throw badConfig('secret', `shorter than ${minSecretLength} characters`, remedy);
+  }
+  if (tls !== undefined) {
+    throw badConfig('secret', 'set together with tls', 'Use only one of them.');
+  }
+  return secret;
 }
 
 /** Validates member names and addresses, which must be unique across all the given options. */

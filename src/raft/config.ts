@@ -56,6 +56,12 @@ export interface RaftConfig<Result = unknown> {
   /** The default request timeout in milliseconds. Defaults to 10 seconds. */
   readonly requestTimeoutMs?: number;
   /**
+   * A random string of at least 32 characters, such as the output of `openssl rand -hex 32`. Must
+   * be the same on all nodes. Peers use it as a TLS pre-shared key, to authenticate each other and
+   * encrypt their traffic. With neither this nor `tls`, anyone who can reach the port is trusted.
+   */
+  readonly secret?: string;
+  /**
    * Enables mutual TLS between peers. Each node's certificate must contain the node's name. If this
    * is a function, it is called every 10 seconds so that renewed certificates take effect without a
    * restart. The function may read files, but must return promptly.

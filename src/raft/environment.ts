@@ -1,9 +1,11 @@
+import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
-import type { TlsNetwork, TlsOptions } from '../base/ports/network.ts';
+import type { TlsNetwork } from '../base/ports/network.ts';
 import { realClock } from '../base/real/clock.ts';
 import { realDisk } from '../base/real/disk.ts';
 import { tcpNetwork } from '../base/real/network.ts';
-import { tlsNetwork } from '../base/real/tls-network.ts';
+import { preSharedKeyNetwork, tlsNetwork } from '../base/real/tls-network.ts';
+import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { RaftPorts } from './member.ts';
 
 /** Where a node runs: on this machine, or on the ports of a test or a simulation. */
@@ -11,19 +13,32 @@ export interface Environment {
   readonly ports: RaftPorts;
   /** The network of `ports` if it uses the configured certificates, otherwise null. */
   readonly tlsNetwork: TlsNetwork | null;
+  /** Whether other machines may be able to connect without authentication. */
+  readonly isExposed: boolean;
   /** Turns a user's path into a path on the disk of `ports`. */
   readonly resolvePath: (path: string) => string;
 }
 
-/** Uses `ports` as they are, or this machine's clock, disk and network if `ports` is null. */
-export function createEnvironment(ports: RaftPorts | null, tls: TlsOptions | null): Environment {
+/** Uses `ports` as they are, or this machine's if `ports` is null. */
+export function createEnvironment(ports: RaftPorts | null, { tls, secret, listen }: ResolvedRaftConfig): Environment {
   if (ports !== null) {
-    return { ports, tlsNetwork: null, resolvePath: (path) => path };
+    return { ports, tlsNetwork: null, isExposed: false, resolvePath: (path) => path };
   }
-  const secureNetwork = tls === null ? null : tlsNetwork(tls);
+  const machine = machineEnvironment();
+  const certified = tls === null ? null : tlsNetwork(tls);
+  const authenticated = secret === null ? certified : preSharedKeyNetwork(secret);
   return {
-    ports: { clock: realClock(), disk: realDisk('/'), network: secureNetwork ?? tcpNetwork() },
-    tlsNetwork: secureNetwork,
-    resolvePath: resolve,
+    ports: { ...machine.ports, network: authenticated ?? tcpNetwork() },
+    tlsNetwork: certified,
+    isExposed: authenticated === null && !loopbackHost.test(listen.host),
+    resolvePath: machine.resolvePath,
   };
 }
+
+/** This machine's ports, without a network. */
+export function machineEnvironment() {
+  const ids = { integer: (low: number, high: number) => randomInt(low, high + 1) };
+  return { ports: { clock: realClock(), disk: realDisk('/'), ids }, resolvePath: resolve };
+}
+
+const loopbackHost = /^(localhost|127(\.\d+){3}|::1)$/;

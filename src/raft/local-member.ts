@@ -8,6 +8,7 @@
 
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';
+import { formatAddress } from '../base/ports/network.ts';
 import { timeScaleOf } from '../base/time-scale.ts';
 import { wrapCallbacks } from './callbacks.ts';
 import { Certificates } from './certificates.ts';
@@ -53,6 +54,7 @@ export class LocalMember {
   readonly #leaderTasks: LeaderTaskRunner;
   readonly #callbacks: ReturnType<typeof wrapCallbacks>;
   readonly #tlsSource: RaftConfig['tls'];
+  readonly #isExposed: boolean;
   readonly #diskWatchdog: DiskWatchdog;
   readonly #metrics = new MetricsCollector();
   readonly #requests: RequestRunner;
@@ -96,6 +98,7 @@ export class LocalMember {
 
     const { tls } = settings;
     this.#tlsSource = config.tls;
+    this.#isExposed = environment.isExposed;
     this.#certificates = tls && tlsNetwork && new Certificates(clock, tlsNetwork, tls, onNotice);
 
     this.#requests = new RequestRunner({
@@ -148,6 +151,10 @@ export class LocalMember {
     await toPromise<void>(clock, (done) => driver.start(done));
     if (driver.state !== null) {
       this.#reportPeersMismatch(initialMembers, latestConfiguration(driver.state));
+    }
+    if (this.#isExposed) {
+      const risk = `anyone who can reach ${formatAddress(this.#settings.listen)} can read and change the log`;
+      this.#callbacks.onNotice(`${risk}: set \`secret\` or \`tls\` on all nodes`, 'unauthenticated', 1);
     }
 
     // Issue a read now, so that the node stops if the application's database is ahead of the

@@ -16,7 +16,7 @@ import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import type { ProtocolConfig } from './protocol/state.ts';
 import type { BootInfo } from './storage/boot-record.ts';
 import { defaultSizes, FileStorage } from './storage/file-storage.ts';
-import { newId } from './storage/identity.ts';
+import { type IdSource, newId } from './storage/identity.ts';
 import { PeerTransport, type PeerTransportSettings } from './transport/peer-transport.ts';
 
 /**
@@ -68,6 +68,8 @@ export interface RaftPorts {
   readonly network: Network;
   /** Overrides the random number generator derived from the configuration's `seed`. */
   readonly random?: Random | undefined;
+  /** The source of directory, incarnation and log IDs. By default, `random` and the time. */
+  readonly ids?: IdSource | undefined;
   /**
    * Creates an observer for all steps and messages. Called once. `boot` is the node's boot number,
    * starting at 1.
@@ -121,7 +123,7 @@ export async function assembleMember(
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
   // Mix the time into the random source for the directory ID, so the ID is unique even if every
   // start uses the same seed.
-  const directoryRandom = random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
+  const directoryRandom = ports.ids ?? random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
   const bootInfo = await toPromise<BootInfo>(clock, (done) =>
     storage.claim({ id, clusterId }, configuredMembers(config), directoryRandom, done),
   );

@@ -30,8 +30,10 @@ export type NoticeCode =
   | 'stale-directory'
   /** A delayed connection arrived from a peer's previous process, which has since exited. */
   | 'stale-incarnation'
-  /** A certificate was rejected or belongs to a different node. */
+  /** A peer has another `secret`, or its certificate was rejected or belongs to another node. */
   | 'untrusted'
+  /** This node listens beyond loopback with neither `secret` nor `tls`. */
+  | 'unauthenticated'
   /**
    * This node's certificate expires soon (`expiring-certificate`) or has expired
    * (`expired-certificate`), or its replacement is unusable (`bad-certificate`).
@@ -54,8 +56,8 @@ export type NoticeCode =
   /** A new member's directory ID cannot be persisted. */
   | 'disk-error'
   /**
-   * A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it
-   * completes.
+   * A disk call has been pending for more than 5 seconds, in the disk or in the queue of libuv's
+   * thread pool. A `slow-disk` notice follows when it completes.
    */
   | 'hanging-disk'
   | 'slow-disk'

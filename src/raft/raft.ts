@@ -64,7 +64,7 @@ export class Raft<Result = unknown> {
   /** Throws `bad-config` if the configuration is invalid. `ports` lets tests replace the I/O. */
   constructor(config: RaftConfig<Result>, ports: RaftPorts | null = null) {
     this.#settings = resolveConfig(config);
-    const environment = createEnvironment(ports, this.#settings.tls);
+    const environment = createEnvironment(ports, this.#settings);
     this.#resolvePath = environment.resolvePath;
     this.#clock = environment.ports.clock;
     this.#onRequest = ports?.onRequest;

@@ -17,7 +17,7 @@ import { type Clock, sleep, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import { seededRandom } from '../base/random.ts';
 import { checkKeys, checkName, parseAddressOption } from './config-validation.ts';
-import { createEnvironment } from './environment.ts';
+import { machineEnvironment } from './environment.ts';
 import { toVoters } from './member.ts';
 import type { Write } from './protocol/events.ts';
 import type { Configuration, Entry, NodeId, SnapshotMeta } from './protocol/messages.ts';
@@ -185,7 +185,8 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
   try {
     const state = await readState(from, source);
     const singleVoter = toVoters({ [self]: address });
-    const random = seededRandom(0).fork(`${clock.wallMs()} ${clock.nowNs()}`);
+    const random =
+      ports === null ? machineEnvironment().ports.ids : seededRandom(0).fork(`${clock.wallMs()} ${clock.nowNs()}`);
     const logId = newId(random);
 
     return await writeToEmptyDirectory(to, async () => {
@@ -222,7 +223,7 @@ interface CopiedState {
 }
 
 function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryDeps | null) {
-  const environment = ports === null ? createEnvironment(null, null) : { ports, resolvePath: (name: string) => name };
+  const environment = ports === null ? machineEnvironment() : { ports, resolvePath: (name: string) => name };
   const { clock, disk } = environment.ports;
   const directory = (name: string) => new Directory(clock, disk, environment.resolvePath(name));
   return { clock, disk, from: directory(from), to: directory(path) };

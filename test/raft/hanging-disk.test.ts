@@ -58,7 +58,7 @@ it('a hanging disk is reported by status and notices, and the cluster continues'
     expect(durableIndex).toBeLessThan(lastIndex);
     // After 5, 10 and 20 seconds.
     expect(first.notices.map(({ code }) => code)).toEqual(['hanging-disk', 'hanging-disk', 'hanging-disk']);
-    expect(first.notices[0]?.what).toBe('disk stalled: "write data/log-00000001.wal" has taken 5 s so far');
+    expect(first.notices[0]?.what).toContain('"write data/log-00000001.wal" has taken 5 s so far');
     first.disk.heal('hang');
     await sleep(10_000);
     expect(first.notices.at(-1)).toMatchObject({ code: 'slow-disk', what: expect.stringContaining('after 21 s') });

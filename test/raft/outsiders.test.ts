@@ -40,15 +40,25 @@ async function worksOn(nodes: Nodes, rafts: readonly Raft[], before: number): Pr
   expect(nodes.notices.join('\n')).not.toContain('assert');
 }
 
+// Attacks are in authentication.test.ts.
 describe('a non-member', () => {
-  for (const [who, from, directoryId] of [
-    ['an unknown node that claims to know newer members', 'x', 1],
-    ['somebody who claims to be a member', 'n2', 1],
+  for (const [who, from, logId] of [
+    ['a node of another cluster that knows newer members', 'x', 1],
+    ['another process with the name of a member', 'n2', null],
   ] as const) {
     scenario(`as ${who} changes nothing, now or at the next start`, async (nodes) => {
       const rafts = await nodes.startAll(at(...names));
       await rafts[0]?.broadcast(bytes('before'));
-      const greeting = { ...hello, clusterId: 'raft', from, directoryId, boot: highest, configurationIndex: highest };
+      await Promise.all(rafts.map((raft) => raft.read()));
+      const greeting = {
+        ...hello,
+        clusterId: 'raft',
+        from,
+        directoryId: 1,
+        logId,
+        boot: highest,
+        configurationIndex: highest,
+      };
       for (const toDirectoryId of [null, 1]) {
         await nodes.say(names, (to) => [{ ...greeting, to, toDirectoryId }, ...messages]);
       }
@@ -57,15 +67,6 @@ describe('a non-member', () => {
       await worksOn(nodes, await nodes.startAll(at(...names)), 2);
     });
   }
-
-  scenario('does not lock out a member that has not been started yet', async (nodes) => {
-    const peers = at(...names);
-    const rafts = [await nodes.start('n1', peers), await nodes.start('n3', peers)];
-    await rafts[0]?.broadcast(bytes('before'));
-    const greeting = { ...hello, clusterId: 'raft', from: 'n2', directoryId: 1, boot: highest };
-    await nodes.say(['n1', 'n3'], (to) => [{ ...greeting, to, toDirectoryId: null }, ...messages]);
-    await worksOn(nodes, [...rafts, await nodes.start('n2', peers)], 1);
-  });
 });
 
 /** A protocol that also requests votes in the highest possible term. */

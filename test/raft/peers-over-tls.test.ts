@@ -55,7 +55,7 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     const x = await start('x', tlsNetwork(authority.member('x')), directories(clock, 1, new Map()));
     const b = await start('b', tlsNetwork(proofOfB));
     b.transport.setPeers([{ id: 'a', address: '127.0.0.1:1' }], 5);
-    x.transport.setPeers([b], 1_000_000);
+    x.transport.setPeers([b], 5);
     x.transport.send('b', { kind: 'timeout-now', term: 1 });
     while (!reports(x, /^was rejected by b /)) {
       await sleep(clock, 10);

@@ -18,7 +18,7 @@ it('a relayed address counts only for a member, and only until a newer one is kn
     roster.recordRelayed({ from: 'n2', boot, address: `host-${boot}:7000` });
   }
   expect(roster.addressesOf('n2')).toEqual(['n2:7000', 'host-3:7000']);
-  roster.admit({ ...roster.infoFor('n1'), from: 'n2', boot: 4, address: 'host-4:7000' }, true, 0);
+  roster.admit({ ...roster.infoFor('n1'), from: 'n2', boot: 4, address: 'host-4:7000' }, 0);
   roster.recordRelayed({ from: 'n2', boot: 3, address: 'host-3:7000' });
   expect(roster.addressesOf('n2')).toEqual(['n2:7000', 'host-4:7000']);
 });

@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import {
   createSecureContext,
@@ -44,13 +44,19 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
     acceptor: (opened) => {
       const server = createServer({ ...serverOptions(current), requestCert: true, rejectUnauthorized: true });
       servers.push(server);
-      return createAcceptor(server, { currentCredentials: () => current, connections, opened });
+      return createAcceptor(server, (accepted) => {
+        // The certificates may be renewed during the handshake.
+        const credentials = current;
+        return (socket) => {
+          const connection = { credentials, end: () => socket.end() };
+          connections.add(connection);
+          socket.once('close', () => connections.delete(connection));
+          opened(accepted, socket);
+        };
+      });
     },
     peerNames: (socket) => certificateNames((socket as TLSSocket).getPeerX509Certificate()),
-    toError: (error, context) => {
-      const { code, message } = asChaosError(error, context);
-      return new ChaosError(systemCode.test(code) ? code : 'untrusted', message, { cause: error });
-    },
+    toError: toTlsError,
   });
 
   // Outgoing connections are tracked here, and accepted ones by the acceptor.
@@ -95,26 +101,59 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   };
 }
 
-interface AcceptorOptions {
-  readonly currentCredentials: () => Credentials;
-  /** Holds each authenticated connection until it closes. */
-  readonly connections: Set<OpenConnection>;
-  /** Called with the TCP socket and its TLS wrapper once the peer has authenticated. */
-  readonly opened: (accepted: Socket, dataSocket: Socket) => void;
+/**
+ * Creates a `Network` that uses TLS 1.3 with a pre-shared key (RFC 8446, section 2.2). Both sides
+ * of a connection must have the same `secret`. It names no node, so `peerNames` is null.
+ */
+export function preSharedKeyNetwork(secret: string): Network {
+  // OpenSSL limits the length of a key, and ties it to cipher suites with SHA-256.
+  const psk = createHash('sha256').update(secret).digest();
+  const common = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
+  const client = {
+    secureContext: createSecureContext({ ...common, ca: [] }),
+    pskCallback: () => ({ psk, identity: 'raft' }),
+    rejectUnauthorized: true,
+    // A server may ignore the key and present a certificate instead. Only then is this called.
+    checkServerIdentity: () => new Error('the peer presented a certificate'),
+  };
+
+  return socketNetwork({
+    connect: (options) => tlsConnect({ ...options, ...client }),
+    readyEvent: 'secureConnect',
+    acceptor: (opened) => {
+      // Without a certificate, the server can finish no handshake but one with the key.
+      const server = createServer({ ...common, pskCallback: () => psk });
+      return createAcceptor(server, (accepted) => (socket) => opened(accepted, socket));
+    },
+    peerNames: () => null,
+    toError: (cause, context) => {
+      const error = toTlsError(cause, context);
+      const mismatch = `${context}: the TLS handshake failed. Set the same \`secret\` on all nodes`;
+      return error.code === 'untrusted' ? new ChaosError('untrusted', mismatch, { cause }) : error;
+    },
+  });
 }
+
+function toTlsError(error: Error, context: string): ChaosError {
+  const { code, message } = asChaosError(error, context);
+  return new ChaosError(systemCode.test(code) ? code : 'untrusted', message, { cause: error });
+}
+
+/** Receives the TLS wrapper of an accepted socket once its peer has authenticated. */
+type OnAuthenticated = (socket: TLSSocket) => void;
 
 /**
  * Returns a function that starts TLS on an accepted TCP connection. `server` does not listen, and
  * only performs the handshakes. The caller must limit the number of connections and how long each
- * peer may take to authenticate.
+ * peer may take to authenticate. `onHandshake` is called when a handshake begins.
  */
 function createAcceptor(
   server: Server,
-  { currentCredentials, connections, opened }: AcceptorOptions,
+  onHandshake: (accepted: Socket) => OnAuthenticated,
 ): (accepted: Socket) => void {
   // The TLS server does not say which TCP socket a TLS socket wraps, so the two are matched by
   // the peer's address and port.
-  const handshakes = new Map<string, { readonly accepted: Socket; readonly credentials: Credentials }>();
+  const handshakes = new Map<string, { readonly accepted: Socket; readonly finish: OnAuthenticated }>();
 
   server.on('secureConnection', (socket) => {
     const handshake = handshakes.get(remoteEndpoint(socket));
@@ -122,16 +161,13 @@ function createAcceptor(
       socket.destroy();
       return;
     }
-    const connection = { credentials: handshake.credentials, end: () => socket.end() };
-    connections.add(connection);
-    socket.once('close', () => connections.delete(connection));
-    opened(handshake.accepted, socket);
+    handshake.finish(socket);
   });
   server.on('tlsClientError', (_error, socket) => socket.destroy());
 
   return (accepted) => {
     const endpoint = remoteEndpoint(accepted);
-    handshakes.set(endpoint, { accepted, credentials: currentCredentials() });
+    handshakes.set(endpoint, { accepted, finish: onHandshake(accepted) });
     accepted.once('close', () => {
       if (handshakes.get(endpoint)?.accepted === accepted) {
         handshakes.delete(endpoint);

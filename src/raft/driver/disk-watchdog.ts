@@ -22,6 +22,9 @@ type TrackCall = <T>(operation: string, path: string, done: Callback<T>) => Call
 /** How long a disk call may take before it counts as hung, in milliseconds. */
 const stallThresholdMs = 5000;
 
+/** Node.js does not tell whether a call has reached the kernel, or still waits for a thread. */
+const stallCauses = "the disk hangs, or other calls of this process fill libuv's thread pool (UV_THREADPOOL_SIZE)";
+
 /** Times every disk call in order to detect a disk that hangs without reporting an error. */
 export class DiskWatchdog {
   /** The wrapped disk. Calls must go through it to be measured. */
@@ -99,7 +102,7 @@ export class DiskWatchdog {
       if (this.#reported?.call === call) {
         this.#reported = null;
         const duration = formatSeconds(this.#ageMs(call) / 1000, 0);
-        this.#notify(`slow disk: ${formatCall(call)} completed after ${duration}`, 'slow-disk');
+        this.#notify(`${formatCall(call)} completed after ${duration}`, 'slow-disk');
         this.#cancelTimer();
         this.#checkForStall();
       } else if (this.#pending.size === 0) {
@@ -144,7 +147,7 @@ export class DiskWatchdog {
     if (ageMs >= this.#nextReportAgeMs()) {
       this.#reported = { call: oldest, nextReportMs: 2 * ageMs };
       const duration = formatSeconds(ageMs / 1000, 0);
-      this.#notify(`disk stalled: ${formatCall(oldest)} has taken ${duration} so far`, 'hanging-disk');
+      this.#notify(`${formatCall(oldest)} has taken ${duration} so far: ${stallCauses}`, 'hanging-disk');
     }
     if (ageMs >= stallThresholdMs) {
       for (const reject of this.#stallListeners) {
@@ -163,11 +166,15 @@ function formatCall({ operation, path }: PendingCall): string {
 }
 
 function stalledDiskError(call: PendingCall): ChaosError {
-  return new ChaosError('hanging-disk', `the node has stopped, but disk call ${formatCall(call)} is still pending`, {
-    remedy:
-      'Kill the process with SIGKILL, because `process.exit` would wait for the disk, and check the disk. The directory stays locked ' +
-      'until the call ends or the process dies.',
-  });
+  return new ChaosError(
+    'hanging-disk',
+    `the node has stopped, but disk call ${formatCall(call)} is still pending: ${stallCauses}`,
+    {
+      remedy:
+        'Kill the process with SIGKILL, because `process.exit` would wait for the disk, and check the disk. The directory stays locked ' +
+        'until the call ends or the process dies.',
+    },
+  );
 }
 
 /** Wraps a disk, and the files and locks that it returns, so that every call is tracked. */

@@ -8,14 +8,13 @@
 // identity.ts. `BootInfo` combines the two.
 
 import { ChaosError } from '../../base/errors.ts';
-import type { Random } from '../../base/random.ts';
 import { directoryIds, type KnownCluster, type KnownPeer } from '../codec/directories.ts';
 import { configuration } from '../codec/entries.ts';
 import { record, text, u53 } from '../codec/values.ts';
 import type { Configuration, NodeId } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
 import { bootFile, decodeFile, encodeFile, logFile } from './file-format.ts';
-import { newId, nextIdentity, readIdentity, storeIdentity } from './identity.ts';
+import { type IdSource, newId, nextIdentity, readIdentity, storeIdentity } from './identity.ts';
 import { readLog } from './log-replay.ts';
 import { manifestName } from './manifest.ts';
 import { createSegment, segmentNumbers } from './segments.ts';
@@ -73,7 +72,7 @@ export async function recordBoot(
   directory: Directory,
   owner: DirectoryOwner,
   initialMembers: Configuration,
-  random: Random,
+  random: IdSource,
 ): Promise<BootInfo> {
   const previous = await readBoot(directory);
   if (previous !== null) {

@@ -31,8 +31,11 @@ export interface StoredIdentity {
  */
 const maxIncarnationIds = 100;
 
+/** Where IDs come from: `node:crypto`, or a seeded stream in a simulation. */
+export type IdSource = Pick<Random, 'integer'>;
+
 /** Returns a random 53-bit ID. */
-export function newId(random: Random): number {
+export function newId(random: IdSource): number {
   return random.integer(0, 0x1f_ffff) * 0x1_0000_0000 + random.integer(0, 0xffff_ffff);
 }
 
@@ -44,7 +47,7 @@ export function newId(random: Random): number {
  * writing this file. Each missed start also gets a random ID. This is safe because no peer has
  * recorded an ID for those starts.
  */
-export function nextIdentity(count: number, previous: StoredIdentity | null, random: Random): StoredIdentity {
+export function nextIdentity(count: number, previous: StoredIdentity | null, random: IdSource): StoredIdentity {
   const known = previous ?? { count: 0, incarnationIds: [], logId: null, peerIncarnations: new Map() };
   const newStarts = Math.min(maxIncarnationIds, count - known.count);
   const added = Array.from({ length: newStarts }, () => newId(random));

@@ -38,11 +38,6 @@ export const maxPendingHandshakes = 256;
  * evicted.
  */
 export const maxUnknownNodes = 16;
-/**
- * The maximum number of unverified directory ids that this node remembers for other nodes. Above
- * this limit, the oldest is evicted.
- */
-export const maxUnverifiedIds = 256;
 
 export const handshakeTimeoutMs = 5000;
 export const pingIntervalMs = 250;

@@ -2,7 +2,6 @@ import type { Callback } from '../../base/errors.ts';
 import type { Incarnation, KnownCluster, KnownPeer } from '../codec/directories.ts';
 import type { ConnectionRejection } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
-import { maxUnverifiedIds } from './limits.ts';
 import { formatName, type Hello, type NodeInfo } from './roster.ts';
 
 /** Durable storage for directory ids. Each directory is assigned a random id when it is created. */
@@ -33,9 +32,7 @@ type Identity = Omit<Hello, keyof NodeInfo>;
  * A node that fails a check is refused permanently, because a majority that included it could lose
  * acknowledged messages.
  *
- * A directory id also serves as a shared secret. A node sends its own only to members' addresses,
- * and members pass it on only to each other. A hello that contains the receiver's directory id must
- * therefore come from a member, or from someone eavesdropping on member traffic.
+ * The ids guard against mistakes and are no secret. The first directory id heard for a name counts.
  */
 export class PeerIdentities {
   readonly #store: IdentityStore;
@@ -43,12 +40,6 @@ export class PeerIdentities {
   readonly #boot: number;
   readonly #incarnationIds: readonly number[];
   #cluster: KnownCluster;
-  /**
-   * The directory ids that unfamiliar nodes have claimed for themselves, which are not verified
-   * yet. This node only echoes each id back in its hello frames to the claimant. That proves to the
-   * claimant that this node is a member.
-   */
-  readonly #claimed = new Map<NodeId, number>();
 
   constructor(store: IdentityStore, boot: number) {
     const { incarnationIds = [], logId = null, peers = new Map() } = store;
@@ -132,39 +123,9 @@ export class PeerIdentities {
     return this.#cluster.peers.has(id);
   }
 
-  /**
-   * Whether the hello proves that its sender is a member. It does if it contains this node's
-   * directory id, or if this node has seen the sender before. Call `checkDirectoryId` first to
-   * check the sender's own directory id.
-   */
-  isAuthenticated({ from, toDirectoryId }: Hello): boolean {
-    return toDirectoryId === this.directoryId || this.isKnown(from);
-  }
-
-  /**
-   * Returns the directory id to use in hello frames to a node. The id may be an unverified claim by
-   * that node.
-   */
+  /** Returns the directory id that this node remembers for another, or null. */
   idOf(id: NodeId): number | null {
-    return this.#cluster.peers.get(id)?.directoryId ?? this.#claimed.get(id) ?? null;
-  }
-
-  /** Records the directory id that a node claims to have. Returns whether the id is new. */
-  recordClaim(id: NodeId, directoryId: number): boolean {
-    if (this.idOf(id) === directoryId) {
-      return false;
-    }
-
-    // A map iterates in insertion order, so this claim becomes the last to be evicted.
-    this.#claimed.delete(id);
-    this.#claimed.set(id, directoryId);
-    for (const oldest of this.#claimed.keys()) {
-      if (this.#claimed.size <= maxUnverifiedIds) {
-        break;
-      }
-      this.#claimed.delete(oldest);
-    }
-    return true;
+    return this.#cluster.peers.get(id)?.directoryId ?? null;
   }
 
   /** Returns the directory ids of the nodes in `ids` that this node has seen. */
@@ -185,9 +146,6 @@ export class PeerIdentities {
    */
   addPeers(members: ReadonlyMap<NodeId, KnownPeer>, done: Callback<void>): void {
     const known = this.#cluster.peers;
-    for (const id of members.keys()) {
-      this.#claimed.delete(id);
-    }
     this.#cluster = { ...this.#cluster, peers: new Map([...known, ...members]) };
     this.#store.saveCluster(this.#cluster, (outcome) => {
       if (!outcome.ok) {

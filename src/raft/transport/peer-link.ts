@@ -131,22 +131,6 @@ export class PeerLink {
     }
   }
 
-  /**
-   * Reconnects immediately in order to send an updated hello, for example after this node has
-   * learned the peer's directory id. A connection whose hello is still unanswered is dropped. An
-   * open connection is left alone.
-   */
-  restartHandshake(): void {
-    if (this.#phase === 'greeting') {
-      const connection = this.#connection;
-      this.#connection = null;
-      this.#phase = 'waiting';
-      this.#cancelTimers();
-      connection?.close();
-    }
-    this.retryNow();
-  }
-
   /** Skips the remaining reconnect delay. Called when the peer appears to be reachable. */
   retryNow(): void {
     // An attempt that is in progress may still fail, and must not be followed by the long delay of

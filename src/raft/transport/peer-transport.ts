@@ -11,8 +11,7 @@
 //
 // A *hello* is the first frame on a connection. It carries the ids that reveal such a loss: the
 // *directory id* of the sender's data directory, the *incarnation ids* of its latest starts, and
-// the *log id* of its cluster's log. A *claim* is a directory id that has been heard but is not
-// stored.
+// the *log id* of its cluster's log.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, success } from '../../base/errors.ts';
@@ -361,37 +360,19 @@ export class PeerTransport implements Transport {
       return mismatch;
     }
 
-    const isAuthenticated = this.#identities.isAuthenticated(hello);
-    if (!isAuthenticated && this.#roster.isPeer(from)) {
-      // The sender uses a member's name, but could be an impostor, because its hello lacks this
-      // node's directory id. Close the connection and send a hello to the member at its known
-      // address instead. That hello reveals this node's directory id, so only the genuine member
-      // can include it in its next attempt.
-      connection.close();
-      if (this.#identities.recordClaim(from, directoryId)) {
-        this.#links.get(from)?.restartHandshake();
-      }
-      return null;
-    }
-
-    const rejection =
-      this.#roster.checkNewNode(hello, isAuthenticated, timeMs) ?? this.#identities.checkIncarnations(hello);
+    const rejection = this.#roster.checkNewNode(hello, timeMs) ?? this.#identities.checkIncarnations(hello);
     if (rejection !== null) {
       return this.#refineRejection(from, rejection);
     }
 
-    this.#roster.admit(hello, isAuthenticated, timeMs);
+    this.#roster.admit(hello, timeMs);
     this.#register(hello, connection);
     this.#persistAndAccept(hello, connection);
     return null;
   }
 
   /** Makes `connection` the current one from an admitted node, and connects back to that node. */
-  #register({ from, boot, directoryId, logId }: Hello, connection: InboundConnection): void {
-    if (!this.#identities.isKnown(from)) {
-      this.#identities.recordClaim(from, directoryId);
-    }
-
+  #register({ from, boot, logId }: Hello, connection: InboundConnection): void {
     // Message numbers start over when a node restarts, but not when it reconnects.
     const sender = this.#senders.get(from);
     if (sender?.boot === boot) {
@@ -451,10 +432,9 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Handles a peer's reply to this node's hello or ping. The reply is trusted, because this node
-   * dialled the peer's known address. It lists the directory ids of the peer and of the members
-   * that the peer has seen. This node records the new ones, so that it can recognize those members
-   * when they connect.
+   * Handles a peer's reply to this node's hello or ping. It lists the directory ids of the peer and
+   * of the members that the peer has seen. This node records the new ones, so that it notices a
+   * lost directory even of a member that it has never met.
    */
   #onPong(from: NodeId, { directoryId, peerDirectoryIds }: KnownDirectories): ConnectionRejection | null {
     const rejection = this.#identities.checkDirectoryId(from, directoryId);
@@ -467,23 +447,12 @@ export class PeerTransport implements Transport {
       this.#correctDirectoryIds(peerDirectoryIds);
     }
 
-    // Any new id is worth a new hello. It is stored only if a member reports it of a member.
+    // An id is stored only if a member reports it of a member.
     const reported = [...peerDirectoryIds, [from, directoryId] as const];
     const unknown = reported.filter(([id]) => !this.#identities.isKnown(id));
-    const newlyClaimed: NodeId[] = [];
-    for (const [id, peerDirectoryId] of unknown) {
-      const isNew = this.#identities.recordClaim(id, peerDirectoryId);
-      if (isNew) {
-        newlyClaimed.push(id);
-      }
-    }
-
     const members = this.#roster.isPeer(from) ? unknown.filter(([id]) => this.#roster.isPeer(id)) : [];
     if (members.length > 0) {
       this.#addPeers(toKnownPeers(members));
-    }
-    for (const id of newlyClaimed) {
-      this.#links.get(id)?.restartHandshake();
     }
     return null;
   }

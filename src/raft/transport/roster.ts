@@ -60,11 +60,6 @@ export type AdvertisedAddress = Pick<NodeInfo, 'from' | 'boot' | 'address'>;
 
 interface AdmittedNode {
   readonly info: NodeInfo;
-  /**
-   * Whether the sender has proven that it is a member, either by knowing this node's directory id
-   * or by having the directory id that this node remembers for it. See `PeerIdentities`.
-   */
-  readonly isAuthenticated: boolean;
   /** When the hello was received. */
   readonly admittedMs: number;
 }
@@ -72,10 +67,10 @@ interface AdmittedNode {
 /**
  * Decides which nodes may connect to this node:
  * - Members of the latest configuration that this node knows.
- * - Nodes that report a newer configuration and can prove that they are members (see
- *   `PeerIdentities`). This node may have been down while they were added.
- * - While this node is waiting to join a cluster, the nodes listed in its `peers` setting. If that
- *   setting lists no other node, any node may connect.
+ * - Nodes that report a newer configuration. This node may have been down while they were added, or
+ *   may be waiting to join.
+ *
+ * A hello is taken at its word. Keeping strangers out is the task of TLS.
  */
 export class Roster {
   readonly #self: LocalNodeInfo;
@@ -139,13 +134,10 @@ export class Roster {
     return from === localId ? { code: 'wrong-node', description: `another node claims to be ${localId}` } : null;
   }
 
-  /**
-   * Returns a rejection if the node is not accepted. `isAuthenticated` is true if the hello is
-   * proven to come from a member.
-   */
-  checkNewNode(info: NodeInfo, isAuthenticated: boolean, nowMs: number): ConnectionRejection | null {
+  /** Returns a rejection if the node is not accepted. */
+  checkNewNode(info: NodeInfo, nowMs: number): ConnectionRejection | null {
     const { from, boot } = info;
-    if (!this.#isAllowed({ info, isAuthenticated })) {
+    if (!this.#isAllowed(info)) {
       return rejectUnknownNode(from);
     }
     const admitted = this.#admitted.get(from);
@@ -159,18 +151,18 @@ export class Roster {
   }
 
   /** Remembers an accepted node. */
-  admit(info: NodeInfo, isAuthenticated: boolean, nowMs: number): void {
+  admit(info: NodeInfo, nowMs: number): void {
     this.#relayed.delete(info.from);
     // Deleting first moves the node to the end of the map, so that it is evicted last.
     this.#admitted.delete(info.from);
-    this.#admitted.set(info.from, { info, isAuthenticated, admittedMs: nowMs });
+    this.#admitted.set(info.from, { info, admittedMs: nowMs });
     this.#evictUnknownNodes();
   }
 
   /** Returns a rejection if a previously accepted node is no longer accepted. */
   checkAdmittedNode(from: NodeId): ConnectionRejection | null {
     const admitted = this.#admitted.get(from);
-    return admitted !== undefined && this.#isAllowed(admitted) ? null : rejectUnknownNode(from);
+    return admitted !== undefined && this.#isAllowed(admitted.info) ? null : rejectUnknownNode(from);
   }
 
   hasAdmitted(id: NodeId): boolean {
@@ -196,7 +188,7 @@ export class Roster {
   /** Returns a node's candidate addresses, most likely first. Empty if the node is not accepted. */
   addressesOf(id: NodeId): readonly string[] {
     const admitted = this.#admitted.get(id);
-    const advertised = admitted !== undefined && this.#isAllowed(admitted) ? admitted.info.address : undefined;
+    const advertised = admitted !== undefined && this.#isAllowed(admitted.info) ? admitted.info.address : undefined;
     const latest = this.#relayed.get(id)?.address ?? advertised;
 
     const logged = this.#peers.get(id);
@@ -217,7 +209,7 @@ export class Roster {
       return [];
     }
     return [...this.#admitted]
-      .filter(([id, { isAuthenticated }]) => isAuthenticated && id !== to && this.isPeer(id))
+      .filter(([id]) => id !== to && this.isPeer(id))
       .filter(([id]) => hasMoved(id) || hasMoved(to))
       .map(([, { info }]) => info);
   }
@@ -249,19 +241,8 @@ export class Roster {
     return addresses;
   }
 
-  #isAllowed({ info: { from, configurationIndex }, isAuthenticated }: Omit<AdmittedNode, 'admittedMs'>): boolean {
-    if (this.#peers.has(from)) {
-      return true;
-    }
-    const hasNewerConfiguration = configurationIndex > (this.#configurationIndex ?? 0);
-    if (!hasNewerConfiguration) {
-      return false;
-    }
-    if (isAuthenticated) {
-      return true;
-    }
-    const isJoining = this.#configurationIndex === null;
-    return isJoining && (this.#configuredAddresses.size === 0 || this.#configuredAddresses.has(from));
+  #isAllowed({ from, configurationIndex }: NodeInfo): boolean {
+    return this.#peers.has(from) || configurationIndex > (this.#configurationIndex ?? 0);
   }
 
   /** Forgets all non-members but the newest `maxUnknownNodes`. */
