@@ -1,5 +1,6 @@
 // Starts three processes of etcd or of our library on this machine, with their data in a directory.
 import { fork, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -8,20 +9,22 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const host = '127.0.0.1';
 
-export async function startEtcd(directory) {
+export async function startEtcd(directory, link) {
   const members = [];
   for (const id of ['n1', 'n2', 'n3']) {
     members.push({ id, clientPort: await freePort(), peerPort: await freePort() });
   }
 
   const url = (port) => `http://${host}:${port}`;
-  const initial = members.map(({ id, peerPort }) => `${id}=${url(peerPort)}`).join(',');
+  const peerUrl = (port) => (link === 'tls' ? `https://${host}:${port}` : url(port));
+  const initial = members.map(({ id, peerPort }) => `${id}=${peerUrl(peerPort)}`).join(',');
   const processes = members.map(({ id, clientPort, peerPort }) => {
     const args = [
       ['--name', id, '--data-dir', join(directory, id), '--log-level', 'error', '--logger', 'zap'],
       ['--listen-client-urls', url(clientPort), '--advertise-client-urls', url(clientPort)],
-      ['--listen-peer-urls', url(peerPort), '--initial-advertise-peer-urls', url(peerPort)],
+      ['--listen-peer-urls', peerUrl(peerPort), '--initial-advertise-peer-urls', peerUrl(peerPort)],
       ['--initial-cluster', initial, '--initial-cluster-state', 'new'],
+      link === 'tls' ? ['--peer-auto-tls'] : [],
     ];
     return spawn('etcd', args.flat(), { stdio: ['ignore', 'ignore', 'inherit'] });
   });
@@ -48,8 +51,10 @@ export async function startEtcd(directory) {
  * Compacts as often as etcd does by default (`--snapshot-count` 100000, of which 5000 entries are
  * kept).
  */
-export async function startRaft(directory) {
-  const members = await startMembers(directory, ['n1', 'n2', 'n3'], { snapshotEvery: 100_000, keptEntries: 5000 });
+export async function startRaft(directory, link) {
+  const compaction = { snapshotEvery: 100_000, keptEntries: 5000 };
+  const config = link === 'tls' ? { compaction, secret: randomUUID() } : { compaction };
+  const members = await startMembers(directory, ['n1', 'n2', 'n3'], config);
   const leaderIndex = await leaderOf(members);
   return cluster(
     members,
@@ -59,7 +64,7 @@ export async function startRaft(directory) {
   );
 }
 
-async function startMembers(directory, ids, compaction) {
+async function startMembers(directory, ids, config) {
   const ports = new Map();
   for (const id of ids) {
     ports.set(id, { client: await freePort(), peer: await freePort() });
@@ -69,7 +74,7 @@ async function startMembers(directory, ids, compaction) {
     [...ports].map(([id, { client: clientPort }]) => {
       const path = join(directory, id);
       mkdirSync(path, { recursive: true });
-      return startMember({ id, peers, path, clientPort, compaction });
+      return startMember({ id, peers, path, clientPort, config });
     }),
   );
 }

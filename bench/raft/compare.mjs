@@ -5,7 +5,8 @@
  *
  *   apt-get install --no-install-recommends etcd-server
  *   npm run build && node bench/raft/compare.mjs [--rounds 3] [--seconds 5] [--clients 1,64]
- *     [--bytes 100,10000,100000] [--placements leader,spread] [--warm-up 4] [--json]
+ *     [--bytes 100,10000,100000] [--placements leader,spread] [--links tcp,tls] [--warm-up 4]
+ *     [--json]
  *
  * Both are reached over sockets, by a load generator in a separate process, whose CPU usage is
  * reported: etcd by gRPC (Put of a value, etcd-client.mjs), ours by a length-prefixed protocol
@@ -16,6 +17,8 @@
  * one of the two runs at a time, on new data in each round; a figure is the median of the rounds.
  * The bare disk is measured in every round too: one small write with its fdatasync. Elections count
  * from the first to the last message of a case.
+ *
+ * With the link `tls`, the peers of both systems encrypt their traffic, and the clients of neither.
  */
 import { fork } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -32,6 +35,7 @@ const { values } = parseArgs({
     clients: { type: 'string', default: '1,64' },
     bytes: { type: 'string', default: '100' },
     placements: { type: 'string', default: 'leader,spread' },
+    links: { type: 'string', default: 'tcp,tls' },
     'warm-up': { type: 'string', default: '4' },
     json: { type: 'boolean', default: false },
   },
@@ -40,13 +44,15 @@ const rounds = Number(values.rounds);
 const seconds = Number(values.seconds);
 const warmUpSeconds = Number(values['warm-up']);
 const clientCounts = values.clients.split(',').map(Number);
-const cases = values.bytes
+const loads = values.bytes
   .split(',')
   .flatMap((bytes) =>
     clientCounts.flatMap((clients) =>
       values.placements.split(',').map((placement) => ({ bytes: Number(bytes), clients, placement })),
     ),
   );
+const links = values.links.split(',');
+const cases = links.flatMap((link) => loads.map((load) => ({ ...load, link })));
 const systems = [
   { name: 'etcd', start: startEtcd },
   { name: 'raft-chaos', start: startRaft },
@@ -64,8 +70,10 @@ try {
     for (const variant of ['appendMs', 'overwriteMs']) {
       disk[variant].push(...bare[variant]);
     }
-    for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
-      await measureSystem(system, round);
+    for (const link of links) {
+      for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
+        await measureSystem(system, link, round);
+      }
     }
   }
 } finally {
@@ -77,15 +85,15 @@ if (values.json) {
   report();
 }
 
-async function measureSystem({ name, start }, round) {
+async function measureSystem({ name, start }, link, round) {
   const systemDirectory = join(directory, `${name}-${round}`);
   mkdirSync(systemDirectory);
-  const cluster = await start(systemDirectory);
+  const cluster = await start(systemDirectory, link);
   try {
     // Warm up both systems, or the first seconds would measure the JIT compiler.
     const warmUp = { bytes: 100, clients: Math.max(...clientCounts), placement: 'spread' };
     await measure(name, cluster, warmUp, { warmUpSeconds, seconds: 0 });
-    for (const load of cases) {
+    for (const load of cases.filter((it) => it.link === link)) {
       const result = await measure(name, cluster, load, { warmUpSeconds: warmUpSeconds / 4, seconds });
       measured.push({ name, load, ...result });
       process.stderr.write(`round ${round + 1}: ${name}, ${caseName(load)}: ${Math.round(result.rate)}/s\n`);
@@ -151,9 +159,9 @@ function report() {
     print(`bare disk: write and fdatasync ${variant}: p50 ${median(sorted).toFixed(2)} ms, p99 ${p99.toFixed(2)} ms`);
   }
   print(
-    '\n| bytes | clients | at | system | operations/s | p50, ms | p99, ms | servers, processor s | a message, µs | generator, s | others, s | failed | elections |',
+    '\n| bytes | clients | at | link | system | operations/s | p50, ms | p99, ms | servers, processor s | a message, µs | generator, s | others, s | failed | elections |',
   );
-  print('| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |');
+  print('| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |');
   for (const load of cases) {
     reportCase(load);
   }
@@ -169,9 +177,9 @@ function reportCase(load) {
     const latencies = [of('p50Ms'), of('p99Ms')].map((ms) => ms.toFixed(2));
     const cpu = (metric) => of(metric).toFixed(2);
     const processors = [cpu('serversS'), Math.round(of('serversUs')), cpu('generatorS'), cpu('othersS')];
-    const { bytes, clients, placement } = load;
+    const { bytes, clients, placement, link } = load;
     const counts = [of('failed'), of('elections')];
-    const row = [bytes, clients, placement, name, Math.round(of('rate')), ...latencies, ...processors, ...counts];
+    const row = [bytes, clients, placement, link, name, Math.round(of('rate')), ...latencies, ...processors, ...counts];
     print(`| ${row.join(' | ')} |`);
   }
 }
@@ -190,8 +198,8 @@ function medianOf(name, load, metric) {
   return median(found.map((it) => it[metric]));
 }
 
-function caseName({ bytes, clients, placement }) {
-  return `${bytes} bytes, ${clients} at ${placement}`;
+function caseName({ bytes, clients, placement, link }) {
+  return `${bytes} bytes, ${clients} at ${placement}, ${link}`;
 }
 
 function print(line) {

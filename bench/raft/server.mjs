@@ -8,7 +8,7 @@ import { crc32 } from 'node:zlib';
 import { Raft } from '../../dist/raft/index.js';
 import { requestHeaderBytes, responseBytes } from './raft-client.mjs';
 
-const { id, peers, path, clientPort, compaction } = JSON.parse(process.argv[2]);
+const { id, peers, path, clientPort, config } = JSON.parse(process.argv[2]);
 
 /** A constant-size state: the number of delivered messages and their CRC-32. */
 const counter = {
@@ -32,7 +32,7 @@ const counter = {
   },
 };
 
-const raft = new Raft({ self: id, clusterId: 'bench', peers, path, stateMachine: counter, compaction });
+const raft = new Raft({ self: id, clusterId: 'bench', peers, path, stateMachine: counter, ...config });
 await raft.start();
 
 const server = createServer({ noDelay: true }, serve);

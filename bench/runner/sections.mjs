@@ -76,8 +76,11 @@ it more, and there is no network latency. The 99th percentile of so short a turn
   measure() {
     const args = ['--rounds', `${rounds}`, '--seconds', '2', '--clients', '1,64', '--placements', 'leader'];
     const { syncMs, cases } = resultOf(this.script, args);
-    const figures = cases.flatMap(({ clients, ours, peer }) => {
+    const figures = cases.flatMap(({ clients, link, ours, peer }) => {
       const name = clients === 1 ? '1 client' : `${clients} clients`;
+      if (link === 'tls') {
+        return [rate(`${name}, TLS between peers: throughput`, 'writes/s', ours.rate, peer.rate)];
+      }
       return [
         rate(`${name}: throughput`, 'writes/s', ours.rate, peer.rate),
         cost(`${name}: median latency`, 'ms', ours.p50Ms, peer.p50Ms),

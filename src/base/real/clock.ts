@@ -20,7 +20,8 @@ const maxTimeoutMs = 0x7fff_ffff;
 
 /** Nanoseconds since boot. After 104 days the value exceeds 2^53 and loses nanosecond precision. */
 function nowNs(): number {
-  return Number(process.hrtime.bigint());
+  const time = process.hrtime();
+  return time[0] * 1e9 + time[1];
 }
 
 /**

@@ -239,14 +239,12 @@ class SocketConnection implements Connection {
       return;
     }
 
-    // Corking combines all writes from one event loop turn into a single system call.
-    if (this.#socket.writableCorked === 0) {
-      this.#socket.cork();
-      process.nextTick(() => this.#socket.uncork());
-    }
+    // Corking combines the parts into a single system call.
+    this.#socket.cork();
     for (const part of parts) {
       this.#socket.write(part);
     }
+    this.#socket.uncork();
   }
 
   close(): void {

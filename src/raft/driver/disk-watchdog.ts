@@ -105,7 +105,8 @@ export class DiskWatchdog {
         this.#notify(`${formatCall(call)} completed after ${duration}`, 'slow-disk');
         this.#cancelTimer();
         this.#checkForStall();
-      } else if (this.#pending.size === 0) {
+      } else if (this.#pending.size === 0 && operation !== 'write') {
+        // The timer outlasts a write, to save one for each commit. Closing the file cancels it.
         this.#cancelTimer();
       }
       done(outcome);

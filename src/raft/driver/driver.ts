@@ -16,13 +16,14 @@ import { NoticeFilter } from '../notices.ts';
 import { leavingMembers } from '../protocol/configuration.ts';
 import { EffectQueue } from '../protocol/effect-queue.ts';
 import type { Effect, Event, Step, TimerName, Transition } from '../protocol/events.ts';
-import type { Message, NodeId, Request, SnapshotMeta } from '../protocol/messages.ts';
+import type { ClientRequest, Message, NodeId, Request, SnapshotMeta } from '../protocol/messages.ts';
 import { isPlausible } from '../protocol/plausibility.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 import { recover, stepBatch } from '../protocol/step.ts';
 import { payloadSizeError } from '../requests/message-bytes.ts';
 import type { RecoveredState } from '../storage/storage.ts';
 import { type Application, ApplicationQueue } from './application-queue.ts';
+import { BatchDelay } from './batch-delay.ts';
 import { Compactor } from './compactor.ts';
 import type { DriverDeps, DriverEvents, DriverSettings } from './driver-ports.ts';
 import { ElectionBackoff } from './election-backoff.ts';
@@ -41,6 +42,7 @@ export class RaftDriver {
   readonly #events: DriverEvents;
   readonly #step: typeof stepBatch;
   readonly #timers: Timers;
+  readonly #batchDelay: BatchDelay;
   readonly #application: ApplicationQueue;
   readonly #snapshots: SnapshotStore;
   readonly #compactor: Compactor;
@@ -70,6 +72,7 @@ export class RaftDriver {
     this.#events = events;
     this.#hasLog = settings.hasLog;
     this.#notices = new NoticeFilter(ports.clock, events.onNotice);
+    this.#batchDelay = new BatchDelay(ports.clock, () => this.#scheduleStep());
     this.#step = ports.step === undefined ? stepBatch : toBatchStep(ports.step);
     this.#timers = new Timers(ports.clock, ports.random, settings.timing, (timer) => this.#onTimeout(timer));
     this.#pendingCalls = new PendingCalls(ports.clock, settings.boot, (requestId) => {
@@ -280,8 +283,7 @@ export class RaftDriver {
       events.unshift(...this.#backlogEvents());
     }
 
-    const isLeader = this.#state?.role.name === 'leader';
-    const requests = this.#throttle.take(isLeader, (requestId) => this.#pendingCalls.has(requestId));
+    const requests = this.#takeRequests();
     if (requests.length > 0) {
       events.push({ type: 'request', requests });
     }
@@ -294,6 +296,15 @@ export class RaftDriver {
       events.push({ type: 'give-up', requestIds });
     }
     return events;
+  }
+
+  #takeRequests(): readonly ClientRequest[] {
+    const { role, log, commitIndex } = present(this.#state, 'the node must have started');
+    const isLeader = role.name === 'leader';
+    if (this.#throttle.isEmpty || this.#batchDelay.shouldWait(isLeader ? log.last - commitIndex : 0)) {
+      return [];
+    }
+    return this.#throttle.take(isLeader, (requestId) => this.#pendingCalls.has(requestId));
   }
 
   #runStep(): void {

@@ -27,6 +27,14 @@ export const defaultTiming: Timing = { electionTimeoutMs: [300, 600], heartbeatI
  */
 const lateThresholdMs = 10;
 
+interface RunningTimer {
+  readonly timer: Timer;
+  /** When `timer` fires. */
+  readonly firesMs: number;
+  /** When the timeout is due. A restart may have moved it past `firesMs`. */
+  deadlineMs: number;
+}
+
 /**
  * A node's election and heartbeat timers.
  *
@@ -39,7 +47,7 @@ export class Timers {
   readonly #random: Random;
   readonly #timing: Timing;
   readonly #onTimeout: (timer: TimerName) => void;
-  readonly #running: Record<TimerName, Timer | null> = { election: null, heartbeat: null };
+  readonly #running: Record<TimerName, RunningTimer | null> = { election: null, heartbeat: null };
 
   constructor(clock: Clock, random: Random, timing: Timing, onTimeout: (timer: TimerName) => void) {
     this.#clock = clock;
@@ -50,8 +58,17 @@ export class Timers {
 
   /** Starts or restarts a timer, scaling its usual duration by `factor`. */
   set(name: TimerName, factor = 1): void {
+    const delayMs = factor * this.#nextDelayMs(name);
+    const deadlineMs = nowMs(this.#clock) + delayMs;
+
+    // Each message from the leader restarts the election timer. Moving the deadline is cheaper.
+    const running = this.#running[name];
+    if (running !== null && running.firesMs <= deadlineMs) {
+      running.deadlineMs = deadlineMs;
+      return;
+    }
     this.cancel(name);
-    this.#start(name, factor * this.#nextDelayMs(name));
+    this.#start(name, delayMs);
   }
 
   /**
@@ -64,7 +81,7 @@ export class Timers {
   }
 
   cancel(name: TimerName): void {
-    this.#running[name]?.cancel();
+    this.#running[name]?.timer.cancel();
     this.#running[name] = null;
   }
 
@@ -79,14 +96,19 @@ export class Timers {
   }
 
   #start(name: TimerName, delayMs: number, { wasLate } = { wasLate: false }): void {
-    const deadlineMs = nowMs(this.#clock) + delayMs;
-    this.#running[name] = this.#clock.setTimer(delayMs, () => {
+    const firesMs = nowMs(this.#clock) + delayMs;
+    const timer = this.#clock.setTimer(delayMs, () => {
       this.#running[name] = null;
-      if (!wasLate && nowMs(this.#clock) > deadlineMs + lateThresholdMs) {
+      const lateMs = nowMs(this.#clock) - running.deadlineMs;
+      if (running.deadlineMs > firesMs) {
+        this.#start(name, lateMs < 0 ? -lateMs : 1);
+      } else if (!wasLate && lateMs > lateThresholdMs) {
         this.#start(name, 1, { wasLate: true });
       } else {
         this.#onTimeout(name);
       }
     });
+    const running: RunningTimer = { timer, firesMs, deadlineMs: firesMs };
+    this.#running[name] = running;
   }
 }
