@@ -112,8 +112,7 @@ export interface Compaction {
   readonly snapshotBytes?: number;
   /**
    * The number of entries to keep in memory after a snapshot has covered them, for followers that
-   * are slightly behind. Ten times as many are kept for a follower that is responsive but further
-   * behind.
+   * are slightly behind. A responsive follower that is further behind is served from disk.
    */
   readonly keptEntries: number;
   /**

@@ -100,7 +100,7 @@ const replyMessages: Record<RequestErrorCode, string> = {
   'change-replaced':
     'another membership change replaced this one while new members were catching up; the voters have not changed',
   transferring: 'a leadership transfer is in progress; retry shortly',
-  'transfer-failed': 'the transfer target did not become leader within an election timeout',
+  'transfer-failed': 'the transfer target is silent, or did not catch up and become leader within an election timeout',
   'not-a-voter': 'only a voter can become leader',
   'change-in-progress': 'another membership change is in progress; retry later',
   'leader-too-new': 'the new leader has not committed an entry in its term yet; retry shortly',

@@ -71,7 +71,14 @@ export type { Session, SessionDeps, SessionMessage } from './requests/session.ts
 export type { ChangeStatus, FollowerStatus, RaftStatus } from './status.ts';
 export type { BootInfo, DirectoryOwner } from './storage/boot-record.ts';
 export { FileStorage, type FileStorageOptions } from './storage/file-storage.ts';
-export type { RecoveredState, SnapshotChunk, SnapshotChunkWrite, Storage, StorageEvents } from './storage/storage.ts';
+export type {
+  LogRange,
+  RecoveredState,
+  SnapshotChunk,
+  SnapshotChunkWrite,
+  Storage,
+  StorageEvents,
+} from './storage/storage.ts';
 export type { ConnectionProblem } from './transport/outage.ts';
 export type { IdentityStore } from './transport/peer-identities.ts';
 export { PeerTransport, type PeerTransportSettings } from './transport/peer-transport.ts';

@@ -109,7 +109,11 @@ export class LocalApplication<Result> implements Application {
     return count;
   }
 
-  snapshot(): Uint8Array | AsyncIterable<Uint8Array> {
+  snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
+    // The state machine's own storage already has later messages than the snapshot would declare.
+    if (this.position < this.#stored.position) {
+      return null;
+    }
     return this.#machine?.snapshot(this.position) ?? this.#emptySnapshotAfterTrim(this.position);
   }
 

@@ -44,9 +44,11 @@ export interface NodeLimits
   > {
   /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes: number;
+  /** The memory for unapplied messages, in bytes, above which the node takes no new entries. */
+  readonly maxUnappliedBytes: number;
 }
 
-const defaultLimits: NodeLimits = {
+export const defaultLimits: NodeLimits = {
   maxEntriesPerMessage: 512,
   // `maxInflightMessages` messages of this size must fit in a peer's send queue at the same time.
   // The queue holds `maxQueuedBytes` and drops anything beyond that.
@@ -56,6 +58,7 @@ const defaultLimits: NodeLimits = {
   chunkBytes: 128 * 1024,
   maxSessions: 1000,
   segmentBytes: defaultSizes.segmentBytes,
+  maxUnappliedBytes: 16 * 1024 * 1024,
 };
 
 /**
@@ -118,7 +121,7 @@ export async function assembleMember(
   const { clock, disk, network, step } = ports;
   const random = ports.random ?? seededRandom(config.seed ?? seedFromClock(clock));
 
-  const { segmentBytes, ...limits } = { ...defaultLimits, ...ports.limits };
+  const { segmentBytes, maxUnappliedBytes, ...limits } = { ...defaultLimits, ...ports.limits };
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
   // Mix the time into the random source for the directory ID, so the ID is unique even if every
@@ -146,6 +149,7 @@ export async function assembleMember(
     snapshotEvery: compaction?.snapshotEvery ?? null,
     snapshotBytes: compaction?.snapshotBytes ?? defaultMemoryLimitBytes,
     maxChunkBytes: maxChunkBytesFor(limits.chunkBytes),
+    maxUnappliedBytes,
   };
   const driverPorts = { clock, random: random.fork(`${id} ${boot}`), storage, transport, step };
   const driver = new RaftDriver(driverSettings, driverPorts, application, createEvents(boot));
@@ -187,7 +191,7 @@ export function configuredMembers({ join, addresses }: Pick<ResolvedRaftConfig, 
  * joins later. The settings assume the timeouts of `defaultTiming`.
  */
 export function defaultProtocolConfig(self: NodeId, voters: readonly NodeId[]): ProtocolConfig {
-  const { segmentBytes: _, ...limits } = defaultLimits;
+  const { segmentBytes: _, maxUnappliedBytes: __, ...limits } = defaultLimits;
   // The caller brings its own transport, so the members need no addresses.
   const addresses = Object.fromEntries(voters.map((id) => [id, '']));
   const defaults = { join: false, timing: defaultTiming, compaction: defaultCompaction, leaseClockDrift: null };
@@ -198,7 +202,7 @@ function protocolConfig(
   config: Pick<ResolvedRaftConfig, 'self' | 'join' | 'addresses' | 'timing' | 'compaction' | 'leaseClockDrift'>,
   initialMembers: Configuration,
   newLogId: number | null,
-  limits: Omit<NodeLimits, 'segmentBytes'>,
+  limits: Omit<NodeLimits, 'segmentBytes' | 'maxUnappliedBytes'>,
 ): ProtocolConfig {
   const { self: id, timing, compaction, leaseClockDrift } = config;
   const [minElectionTimeoutMs] = timing.electionTimeoutMs;
@@ -207,7 +211,7 @@ function protocolConfig(
     initial: withConfiguredAddresses(initialMembers, configuredMembers(config)),
     newLogId,
     keptEntries: compaction?.keptEntries ?? 0,
-    maxCatchUpEntries: 10 * (compaction?.keptEntries ?? 0),
+    readsLogFromDisk: true,
     keptBytes: compaction?.keptBytes ?? defaultMemoryLimitBytes,
     preVote: true,
     checkQuorum: true,

@@ -23,6 +23,8 @@ export interface RaftMetrics {
   readonly snapshotIndex: number;
   /** The position of the last message applied on this node. */
   readonly position: number;
+  /** The number of committed messages that this node has yet to apply. */
+  readonly unappliedMessages: number;
   /** The number of elections in which this node was a candidate. */
   readonly electionsTotal: number;
   readonly leaderChangesTotal: number;
@@ -113,6 +115,7 @@ export class MetricsCollector {
       diskWriteSecondsTotal: disk.writesMs / 1000,
       diskWaitSeconds: disk.oldestCallAgeMs / 1000,
       position,
+      unappliedMessages: state?.applyLag?.messages ?? 0,
       pendingRequests: pending.requests,
       pendingBytes: pending.bytes,
     };

@@ -51,6 +51,8 @@ export type NoticeCode =
   | 'reachable'
   /** For 5 seconds, this node has had more data for a member than the connection carries. */
   | 'slow-link'
+  /** 16 MiB of messages are waiting for the state machine. Reported at most once a minute. */
+  | 'slow-apply'
   /** A peer sent an invalid message. */
   | 'bad-message'
   /** A new member's directory ID cannot be persisted. */
@@ -96,7 +98,7 @@ const rateLimitWindowMs = 60_000;
 /**
  * The codes of notices that anyone who can connect to this node can trigger. Suppressing identical
  * notices is not enough for these, because the sender can vary the text, for example by using a new
- * name each time. They are rate-limited by code instead.
+ * name each time. They are rate-limited by code instead. So is `slow-apply`, whose figures vary.
  */
 const rateLimitedCodes: readonly NoticeCode[] = [
   'unknown-node',
@@ -106,6 +108,7 @@ const rateLimitedCodes: readonly NoticeCode[] = [
   'bad-connection',
   'too-many-connections',
   'bad-message',
+  'slow-apply',
 ];
 
 /**

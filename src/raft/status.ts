@@ -99,7 +99,9 @@ export interface FollowerStatus {
    * The index of the last entry known to be durable on the follower, or 0 if nothing is known yet.
    */
   readonly match: number;
-  /** The number of entries in the leader's log after `match`. */
+  /** The number of committed messages that the follower had yet to apply at its last response. */
+  readonly unapplied: number;
+  /** How far the follower's state is behind: the entries after `match`, plus `unapplied`. */
   readonly lag: number;
   /**
    * The snapshot that the follower is receiving, or null if there is none. A snapshot is sent when
@@ -159,21 +161,32 @@ function followerStatuses(state: State, progress: readonly Progress[]): Follower
     if (id === state.config.id || follower === undefined) {
       return [];
     }
-    const { match, missedQuorumChecks, mode } = follower;
+    const { match, missedQuorumChecks, mode, applyLag } = follower;
+    const unapplied = applyLag?.messages ?? 0;
     const snapshot = mode.name === 'snapshot' ? { index: mode.snapshot.index, receivedBytes: mode.offset } : null;
-    return [{ id, role, isActive: missedQuorumChecks < 2, match, lag: state.log.last - match, snapshot }];
+    return [
+      {
+        id,
+        role,
+        isActive: missedQuorumChecks < 2,
+        match,
+        unapplied,
+        lag: state.log.last - match + unapplied,
+        snapshot,
+      },
+    ];
   });
 }
 
 /**
- * Chooses a successor for a leader that is stopping: the responsive voter with the highest match
- * index. Returns null if no voter is responsive.
+ * Chooses a successor for a leader that is stopping: the responsive voter with the least lag.
+ * Returns null if no voter is responsive.
  */
 export function pickTransferTarget(followers: readonly FollowerStatus[]): NodeId | null {
   let best: FollowerStatus | null = null;
   for (const follower of followers) {
     const isEligible = follower.isActive && (follower.role === 'voter' || follower.role === 'incoming');
-    if (isEligible && (best === null || follower.match > best.match)) {
+    if (isEligible && (best === null || follower.lag < best.lag)) {
       best = follower;
     }
   }

@@ -103,7 +103,13 @@ export const messages: Table<Message> = {
     round: number,
   }),
   commit: fc.record({ kind: is('commit'), term: number, commitIndex: number }),
-  'append-accepted': fc.record({ kind: is('append-accepted'), term: number, matchIndex: number, round: number }),
+  'append-accepted': fc.record({
+    kind: is('append-accepted'),
+    term: number,
+    applyLag: fc.option(fc.record({ messages: number, isFull: fc.boolean() })),
+    matchIndex: number,
+    round: number,
+  }),
   'append-rejected': fc.record({
     kind: is('append-rejected'),
     term: number,

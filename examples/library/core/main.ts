@@ -82,6 +82,7 @@ class RaftNode {
       case 'configure':
         return; // This network needs no connections.
       case 'restore':
+      case 'read-log':
       case 'send-snapshot':
       case 'store-snapshot':
         throw new Error(`unexpected ${effect.type}: no node of this cluster takes snapshots`);

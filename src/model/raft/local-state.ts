@@ -125,6 +125,7 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
     configurations,
     commitIndex,
     applied,
+    applyLag: null,
     role: role.name === 'leader' ? { ...role, pending: Sequence.of(1, role.pending) } : role,
     lastContactMs: hasLeaderContact ? 0 : null,
     lastWrite: unsynced.length,

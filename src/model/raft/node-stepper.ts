@@ -240,6 +240,8 @@ export class NodeStepper {
       case 'send-snapshot':
         this.#sendSnapshot(effect);
         return;
+      case 'read-log':
+        throw new Error('the model does not set readsLogFromDisk');
       case 'store-snapshot':
         this.#receiveChunk(effect);
         return;

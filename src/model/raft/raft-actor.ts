@@ -237,7 +237,7 @@ export function configsOf(scope: RaftScope): ProtocolConfig[] {
     initial: index < members ? initialMembers(scope) : [],
     maxEntriesPerMessage: entriesPerMessage,
     keptEntries,
-    maxCatchUpEntries: keptEntries,
+    readsLogFromDisk: false,
     keptBytes: Number.MAX_SAFE_INTEGER,
     preVote,
     checkQuorum,

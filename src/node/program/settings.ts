@@ -110,6 +110,7 @@ const minLimits: NodeLimits = {
   chunkBytes: 16,
   maxSessions: 1,
   segmentBytes: 1024,
+  maxUnappliedBytes: 1000,
 };
 
 /** Formats limits as a string, such as `segmentBytes=4096,chunkBytes=100`. */

@@ -282,7 +282,8 @@ export class LivenessMonitor {
     if (!isVoter(state)) {
       this.#report('stalled', state, 'stays leader, although it has committed its own removal from the voters');
     }
-    if (role.transfer?.timeoutNowSent === false && replicasAt(state, role, state.log.last).includes(role.transfer.to)) {
+    const target = role.progress[latestConfiguration(state).findIndex(({ id }) => id === role.transfer?.to)];
+    if (role.transfer?.timeoutNowSent === false && target?.match === state.log.last && target.applyLag === null) {
       const problem = `does not send TimeoutNow to ${role.transfer.to}, although that node has caught up`;
       this.#report('stalled', state, problem);
     }

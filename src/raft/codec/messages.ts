@@ -1,10 +1,11 @@
-import type { Message } from '../protocol/messages.ts';
+import type { ApplyLag, Message } from '../protocol/messages.ts';
 import { entries, snapshotMeta } from './entries.ts';
 import { clientRequests, clientResponses } from './requests.ts';
-import { flag, oneOf, orNull, payload, u53 } from './values.ts';
+import { flag, oneOf, optional, orNull, payload, record, u53 } from './values.ts';
 
 // The codec for a nullable log index. Null is encoded as 0, because log indices start at 1.
 const readIndex = orNull(u53, 0);
+const applyLag = optional(record<ApplyLag>((field) => ({ messages: field(u53), isFull: field(flag) })));
 
 /** Messages between peers. The order of kinds and fields is part of the format. */
 export const message = oneOf<Message, 'kind'>('kind', {
@@ -38,6 +39,7 @@ export const message = oneOf<Message, 'kind'>('kind', {
     term: field(u53),
     matchIndex: field(u53),
     round: field(u53),
+    applyLag: field(applyLag),
   }),
   'append-rejected': (field) => ({
     kind: 'append-rejected',

@@ -11,6 +11,9 @@ import type { Delivery } from '../protocol/events.ts';
 const timeSliceMs = 10;
 const maxBatchSize = 1000;
 
+/** The approximate memory that a waiting message takes apart from its payload, in bytes. */
+export const deliveryOverheadBytes = 256;
+
 /**
  * The queue between the protocol and the application. It keeps messages, snapshot restores and
  * responses in order, even when reading a snapshot or delivering a large batch is slow.
@@ -26,6 +29,10 @@ export class ApplicationQueue {
    * restore is unfinished. Further work is queued in the meantime.
    */
   paused = false;
+  /** The position of the last message that the application has applied or restored. */
+  position = 0;
+  /** The approximate memory that the waiting messages take. */
+  unappliedBytes = 0;
   /**
    * The deadline for delivering messages in the current event loop turn, in milliseconds. Null if
    * the application has not used any time in this turn.
@@ -43,6 +50,7 @@ export class ApplicationQueue {
   }
 
   deliver(deliveries: readonly Delivery[]): void {
+    this.unappliedBytes += memoryOf(deliveries, deliveries.length);
     this.enqueue(() => this.#deliverFrom(deliveries, 0));
   }
 
@@ -58,6 +66,7 @@ export class ApplicationQueue {
         if (data !== null) {
           this.#application.restore(data, position);
         }
+        this.position = position;
         this.#resume();
         onRestored();
       });
@@ -93,6 +102,8 @@ export class ApplicationQueue {
     const batch = fitsInOneBatch ? deliveries : deliveries.slice(start, start + maxBatchSize);
     const deliveredCount = startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield);
     const next = start + deliveredCount;
+    this.position += deliveredCount;
+    this.unappliedBytes -= memoryOf(batch, deliveredCount);
 
     // Record when this event loop turn's time slice for applying messages ends, so that later
     // batches in the turn share it. Skip this if applying took no time, which is always the case on
@@ -122,6 +133,15 @@ export class ApplicationQueue {
       this.enqueue(task);
     }
   }
+}
+
+/** The approximate memory of the first `count` messages, in bytes. */
+function memoryOf(deliveries: readonly Delivery[], count: number): number {
+  let bytes = 0;
+  for (let offset = 0; offset < count; offset++) {
+    bytes += deliveryOverheadBytes + deliveries[offset]!.payload.length;
+  }
+  return bytes;
 }
 
 async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {

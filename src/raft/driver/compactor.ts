@@ -1,16 +1,10 @@
 import type { Random } from '../../base/random.ts';
 import type { SnapshotMeta } from '../protocol/messages.ts';
-import { isCatchingUp, snapshotOf } from '../protocol/snapshots.ts';
+import { snapshotOf } from '../protocol/snapshots.ts';
 import type { State } from '../protocol/state.ts';
 import type { ApplicationQueue } from './application-queue.ts';
 import type { DriverSettings } from './driver-ports.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
-
-/**
- * How long a snapshot may be postponed while a follower is catching up, as a multiple of the
- * snapshot threshold. Once the log has grown this much, the node takes the snapshot anyway.
- */
-const maxLogGrowth = 4;
 
 /**
  * Takes a snapshot of the application once the entries or bytes since the last one reach a
@@ -23,6 +17,8 @@ export class Compactor {
   readonly #snapshots: SnapshotStore;
   readonly #random: Random;
   #bytesSinceSnapshot = 0;
+  /** Whether a snapshot is waiting for the application to reach its position. */
+  #isQueued = false;
   /**
    * The log length that triggers this node's next snapshot as a follower, as a fraction of the
    * leader's threshold.
@@ -48,7 +44,7 @@ export class Compactor {
   /** Takes a snapshot if one is due. Calls `onStored` once the snapshot is durable. */
   maybeCompact(state: State, onStored: (snapshot: SnapshotMeta) => void): void {
     const { snapshotEvery, snapshotBytes } = this.#settings;
-    if (snapshotEvery === null || this.#application.paused || this.#snapshots.saving) {
+    if (snapshotEvery === null || this.#isQueued || this.#snapshots.saving) {
       return;
     }
 
@@ -61,24 +57,23 @@ export class Compactor {
       return;
     }
 
-    // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot
-    // would compact away the entries that the follower needs next, forcing it to start over. The
-    // postponement ends once the log reaches `maxLogGrowth` times the threshold.
-    if (growth < maxLogGrowth && (isCatchingUp(state) || this.#snapshots.isSending)) {
-      return;
-    }
-
     const snapshot = snapshotOf(state);
     if (snapshot === null) {
       return;
     }
-    const data = this.#application.snapshot();
-    if (data === null) {
-      return;
-    }
 
-    this.#bytesSinceSnapshot = 0;
-    this.#followerThreshold = this.#randomThreshold();
-    this.#snapshots.save(snapshot, data, () => onStored(snapshot));
+    // A slow application may never catch up, so the snapshot takes its turn among the messages.
+    const coveredBytes = this.#bytesSinceSnapshot;
+    this.#isQueued = true;
+    this.#application.enqueue(() => {
+      this.#isQueued = false;
+      const data = this.#application.snapshot();
+      if (data === null) {
+        return;
+      }
+      this.#bytesSinceSnapshot -= coveredBytes;
+      this.#followerThreshold = this.#randomThreshold();
+      this.#snapshots.save(snapshot, data, () => onStored(snapshot));
+    });
   }
 }

@@ -33,6 +33,8 @@ export interface DriverSettings {
    * and grow up to this limit.
    */
   readonly maxChunkBytes: number;
+  /** The memory for unapplied messages, in bytes, above which the node takes no new entries. */
+  readonly maxUnappliedBytes: number;
 }
 
 /** The ports through which the driver reaches the outside world. */

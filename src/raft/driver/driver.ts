@@ -16,8 +16,9 @@ import { NoticeFilter } from '../notices.ts';
 import { leavingMembers } from '../protocol/configuration.ts';
 import { EffectQueue } from '../protocol/effect-queue.ts';
 import type { Effect, Event, Step, TimerName, Transition } from '../protocol/events.ts';
-import type { ClientRequest, Message, NodeId, Request, SnapshotMeta } from '../protocol/messages.ts';
+import type { ApplyLag, ClientRequest, Message, NodeId, Request, SnapshotMeta } from '../protocol/messages.ts';
 import { isPlausible } from '../protocol/plausibility.ts';
+import { catchUpIndexes } from '../protocol/snapshots.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 import { recover, stepBatch } from '../protocol/step.ts';
 import { payloadSizeError } from '../requests/message-bytes.ts';
@@ -53,9 +54,12 @@ export class RaftDriver {
   /** The IDs of requests whose callers have stopped waiting. */
   readonly #abandonedIds: number[] = [];
   readonly #notices: NoticeFilter;
+  /** The followers for which the log is being read from disk. */
+  readonly #readingFor = new Set<NodeId>();
   #state: State | null = null;
   #backoff: ElectionBackoff | null = null;
   #isStepScheduled = false;
+  #isElectionDeferred = false;
   /**
    * Whether this node knows the log ID, the random ID that identifies its cluster's log. The ID is
    * in the first entry, so it is final only once that entry is committed.
@@ -80,7 +84,10 @@ export class RaftDriver {
       this.#throttle.end(requestId);
       this.#scheduleStep();
     });
-    this.#application = new ApplicationQueue(application, ports.clock, (task) => this.#runGuarded(task));
+    this.#application = new ApplicationQueue(application, ports.clock, (task) => {
+      this.#runGuarded(task);
+      this.#watchApplyLag();
+    });
     this.#snapshots = new SnapshotStore(ports.storage, ports.clock, (error) => this.fail(withDiskRemedy(error)));
     this.#compactor = new Compactor(settings, ports.random, this.#application, this.#snapshots);
   }
@@ -90,6 +97,7 @@ export class RaftDriver {
     const storageEvents = {
       onDurable: (write: number) => this.#onDurable(write),
       onFailure: (error: ChaosError) => this.fail(withDiskRemedy(error)),
+      catchUpIndexes: () => (this.#state === null ? [] : catchUpIndexes(this.#state)),
     };
     const started = (outcome: Outcome<void>): void => {
       if (!outcome.ok) {
@@ -242,6 +250,14 @@ export class RaftDriver {
    * timer.
    */
   #onTimeout(timer: TimerName): void {
+    // A follower whose application lags could not serve as leader, so it lets the others go first.
+    const isLagging = this.#state?.role.name === 'follower' && this.#state.applyLag !== null;
+    if (timer === 'election' && isLagging && !this.#isElectionDeferred) {
+      this.#isElectionDeferred = true;
+      this.#timers.set(timer);
+      return;
+    }
+
     this.#inbox.unshift({ type: 'timeout', timer, nowMs: nowMs(this.#ports.clock) });
     if (timer === 'heartbeat') {
       this.#inbox.push(...this.#backlogEvents());
@@ -274,6 +290,10 @@ export class RaftDriver {
   /** Collects the events for the next step: the inbox, and then what clients have asked for. */
   #takeEvents(): Event[] {
     const events = this.#inbox.splice(0);
+    const applyLag = this.#measureApplyLag();
+    if (applyLag !== this.#state?.applyLag) {
+      events.unshift({ type: 'apply-lag', applyLag });
+    }
 
     // Requests that were forwarded to a former leader fail at a deadline. Report backlogs well
     // before it, because they extend it: a large request may still be on its way.
@@ -305,6 +325,33 @@ export class RaftDriver {
       return [];
     }
     return this.#throttle.take(isLeader, (requestId) => this.#pendingCalls.has(requestId));
+  }
+
+  /** Returns the application's lag, which is the object in the state unless it has changed. */
+  #measureApplyLag(): ApplyLag | null {
+    const { applied, applyLag } = present(this.#state, 'the node must have started');
+    const messages = applied.position - this.#application.position;
+    if (messages <= 0) {
+      return null;
+    }
+    const isFull = this.#application.unappliedBytes > this.#settings.maxUnappliedBytes;
+    return messages === applyLag?.messages && isFull === applyLag.isFull ? applyLag : { messages, isFull };
+  }
+
+  /** Schedules a step if the protocol's view of the application is out of date. */
+  #watchApplyLag(): void {
+    const applyLag = this.#measureApplyLag();
+    if (applyLag === this.#state?.applyLag || this.#stopped) {
+      return;
+    }
+    this.#scheduleStep();
+    if (applyLag?.isFull && !this.#state?.applyLag?.isFull) {
+      const lag = `${applyLag.messages} messages behind at position ${this.#application.position}`;
+      this.#notices.report(
+        `the state machine is ${lag}, so this node takes new ones only as it applies them`,
+        'slow-apply',
+      );
+    }
   }
 
   #runStep(): void {
@@ -339,6 +386,7 @@ export class RaftDriver {
       if (!this.#stopped) {
         this.#compactor.maybeCompact(state, (snapshot) => this.#onSnapshotStored(snapshot, 'local'));
       }
+      this.#watchApplyLag();
     });
   }
 
@@ -407,6 +455,9 @@ export class RaftDriver {
       case 'send-snapshot':
         this.#sendSnapshot(effect);
         return;
+      case 'read-log':
+        this.#readLog(effect);
+        return;
       case 'store-snapshot':
         this.#snapshots.receive(effect, () => {
           // Prevent another incoming snapshot from replacing this one on disk. The hold is released
@@ -435,6 +486,7 @@ export class RaftDriver {
     const backoffFactor = this.#backoff?.multiplier(state) ?? 1;
     const isCandidate = state.role.name === 'candidate';
     if (name === 'election') {
+      this.#isElectionDeferred = false;
       this.#timers.set(name, backoffFactor);
     } else if (!isCandidate) {
       this.#timers.set(name);
@@ -474,6 +526,22 @@ export class RaftDriver {
         this.#dispatch({ type: 'snapshot-deleted', to });
       } else {
         this.#ports.transport.send(to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
+      }
+    });
+  }
+
+  #readLog(effect: Effect & { type: 'read-log' }): void {
+    const { to, prevLogIndex } = effect;
+    if (this.#readingFor.has(to)) {
+      return;
+    }
+    this.#readingFor.add(to);
+    this.#ports.storage.readLog(effect, (outcome) => {
+      this.#readingFor.delete(to);
+      if (outcome.ok) {
+        this.#dispatch({ type: 'log-read', to, prevLogIndex, slice: outcome.value });
+      } else {
+        this.fail(withDiskRemedy(outcome.error));
       }
     });
   }

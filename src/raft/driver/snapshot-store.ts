@@ -32,11 +32,6 @@ const maxPauseMs = 20;
  * larger.
  */
 const fastAckMs = 100;
-/**
- * A snapshot transfer counts as finished if the follower requests no further chunk for this many
- * milliseconds. By then, the follower either has the entire snapshot or is down.
- */
-const transferIdleMs = 2000;
 /** Acknowledgements to the leader are delayed while more received bytes than this are unstored. */
 const maxBacklogBytes = 4 * chunkBytes;
 
@@ -220,20 +215,12 @@ export class SnapshotStore {
         this.#onFailure(outcome.error);
         return;
       }
-      const chunk = outcome.value;
+      // A snapshot is of no use to a follower without the log after it.
+      const chunk = index < this.#storage.retainedIndex ? null : outcome.value;
       const end = offset + (chunk?.data.length ?? 0);
       this.#sent.set(to, { end, maxBytes, sentMs: nowMs(this.#clock) });
       done(chunk);
     });
-  }
-
-  /**
-   * Whether a snapshot is being sent to a follower. If so, the node postpones its next snapshot,
-   * which could force the follower to start over.
-   */
-  get isSending(): boolean {
-    const now = nowMs(this.#clock);
-    return [...this.#sent.values()].some(({ sentMs }) => now - sentMs < transferIdleMs);
   }
 
   /**

@@ -46,7 +46,8 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
 
   const progress = progressOf(state, from);
   const round = Math.max(progress.round, response.round);
-  setProgress(context, from, { round, missedQuorumChecks: 0 });
+  const { applyLag } = response.kind === 'append-accepted' ? response : progress;
+  setProgress(context, from, { round, missedQuorumChecks: 0, applyLag });
   if (response.kind === 'append-accepted') {
     onAccepted(context, from, response.matchIndex);
   } else if (response.kind === 'append-rejected') {
@@ -55,6 +56,7 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
     onSnapshotAck(context, from, response);
   }
 
+  maybeSendTimeoutNow(context);
   context.shouldReplicate = true;
   confirmReads(context);
 }
@@ -92,7 +94,6 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   }
   if (match > progress.match) {
     advanceChange(context);
-    maybeSendTimeoutNow(context);
   }
 }
 

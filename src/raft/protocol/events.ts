@@ -1,7 +1,16 @@
 // The protocol's interface to its driver. Events go in, and effects come out. An effect that takes
 // time reports back with an event: `persist` with `persisted`, and `set-timer` with `timeout`.
 
-import type { ClientRequest, Configuration, Entry, Message, NodeId, RequestReply, SnapshotMeta } from './messages.ts';
+import type {
+  ApplyLag,
+  ClientRequest,
+  Configuration,
+  Entry,
+  Message,
+  NodeId,
+  RequestReply,
+  SnapshotMeta,
+} from './messages.ts';
 import type { LogStart, State } from './state.ts';
 
 export type TimerName = 'election' | 'heartbeat';
@@ -25,6 +34,15 @@ export type Event =
   | { readonly type: 'backlog'; readonly to: NodeId; readonly nowMs: number }
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }
+  /** The application's lag has changed. A driver that applies at once never reports this. */
+  | { readonly type: 'apply-lag'; readonly applyLag: ApplyLag | null }
+  /** The result of `read-log`. `slice` is null if the disk no longer has the entries. */
+  | {
+      readonly type: 'log-read';
+      readonly to: NodeId;
+      readonly prevLogIndex: number;
+      readonly slice: LogSlice | null;
+    }
   /** This snapshot is now durable. It came from either the local application or the leader. */
   | { readonly type: 'snapshot-stored'; readonly snapshot: SnapshotMeta; readonly origin: 'local' | 'leader' }
   /** The snapshot that was being sent to node `to` has been deleted locally. */
@@ -45,6 +63,12 @@ export interface Write {
   readonly restartAfter: LogStart | null;
   /** If not null, the entries at and after this index are deleted. */
   readonly truncateFrom: number | null;
+  readonly entries: readonly Entry[];
+}
+
+/** Consecutive log entries, and the term of the entry before them. */
+export interface LogSlice {
+  readonly prevLogTerm: number;
   readonly entries: readonly Entry[];
 }
 
@@ -87,6 +111,18 @@ export type Effect =
       readonly offset: number;
       readonly data: Uint8Array;
       readonly last: boolean;
+    }
+  /**
+   * Read up to `maxEntries` entries after `prevLogIndex` for node `to`, and report `log-read`. The
+   * log is committed and durable up to `stableIndex`; read no further. The effect may be ignored
+   * while a read for the same node is in progress.
+   */
+  | {
+      readonly type: 'read-log';
+      readonly to: NodeId;
+      readonly prevLogIndex: number;
+      readonly maxEntries: number;
+      readonly stableIndex: number;
     }
   /** The latest configuration has changed: connect to its members. */
   | { readonly type: 'configure'; readonly index: number; readonly configuration: Configuration }

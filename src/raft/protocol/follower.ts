@@ -4,7 +4,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { commitTo } from './commitment.ts';
-import type { MessageOf, NodeId } from './messages.ts';
+import type { ApplyLag, MessageOf, NodeId } from './messages.ts';
 import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext, termAt } from './step-context.ts';
 import { becomeFollower } from './step-down.ts';
@@ -120,12 +120,28 @@ function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf
  * would step down.
  */
 function accept(context: StepContext, to: NodeId, { entries, round }: MessageOf<'append-entries'>, matchIndex: number) {
-  const { term, termWrite, durableWrite, durableIndex } = context.state;
+  const { termWrite, durableWrite, durableIndex } = context.state;
   const isHeartbeat = entries.length === 0 && termWrite <= durableWrite;
   if (isHeartbeat) {
-    context.send(to, { kind: 'append-accepted', term, matchIndex: Math.min(matchIndex, durableIndex), round });
+    context.send(to, acceptance(context.state, Math.min(matchIndex, durableIndex), round));
   } else {
-    context.sendWhenDurable(to, { kind: 'append-accepted', term, matchIndex, round });
+    context.sendWhenDurable(to, acceptance(context.state, matchIndex, round));
+  }
+}
+
+export function acceptance({ term, applyLag }: State, matchIndex: number, round: number): MessageOf<'append-accepted'> {
+  return { kind: 'append-accepted', term, matchIndex, round, applyLag };
+}
+
+/**
+ * Records the application's lag. Every acknowledgement carries it, but the leader acts on whether
+ * there is any and whether it is full, so those changes do not wait for the next heartbeat.
+ */
+export function onApplyLag(context: StepContext, applyLag: ApplyLag | null): void {
+  const { role, applyLag: previous } = context.state;
+  context.update({ applyLag });
+  if (role.name === 'follower' && role.leader !== null && applyLag?.isFull !== previous?.isFull) {
+    context.sendWhenDurable(role.leader, acceptance(context.state, 0, 0));
   }
 }
 

@@ -238,7 +238,8 @@ export function stepDownIfRemoved(context: StepContext): void {
 
   replicateToAll(context);
   // If a transfer has already named a successor, a second one would split the vote.
-  const transferee = votersOf(latest).find((id) => progressOf(state, id).match === state.log.last);
+  const upToDate = votersOf(latest).filter((id) => progressOf(state, id).match === state.log.last);
+  const transferee = upToDate.find((id) => progressOf(state, id).applyLag === null) ?? upToDate[0];
   if (transferee !== undefined && context.leader.transfer?.timeoutNowSent !== true) {
     context.send(transferee, { kind: 'timeout-now', term: state.term });
   }

@@ -50,7 +50,13 @@ export type Message =
    */
   | { readonly kind: 'commit'; readonly term: number; readonly commitIndex: number }
   /** The sender's log is durable and matches the leader's up to `matchIndex`. */
-  | { readonly kind: 'append-accepted'; readonly term: number; readonly matchIndex: number; readonly round: number }
+  | {
+      readonly kind: 'append-accepted';
+      readonly term: number;
+      readonly matchIndex: number;
+      readonly round: number;
+      readonly applyLag: ApplyLag | null;
+    }
   /**
    * The sender's log has no matching entry at `prevLogIndex`. The logs can match only up to
    * `hintIndex`, where the sender's entry has term `hintTerm` (fast backtracking, section 5.3).
@@ -104,6 +110,14 @@ export type Message =
    */
   | { readonly kind: 'timeout-now'; readonly term: number };
 
+/** How far a node's application is behind its commit index. Null stands for no lag. */
+export interface ApplyLag {
+  /** The number of committed messages that it has yet to apply or restore. */
+  readonly messages: number;
+  /** Whether they have reached their memory limit, so that the node wants no further entries. */
+  readonly isFull: boolean;
+}
+
 /** A client request to the leader. */
 export type Request =
   | {
@@ -150,8 +164,8 @@ export type RequestErrorCode =
   | 'not-leader'
   | 'leadership-lost'
   /**
-   * The leader has too many bytes of uncommitted entries, or this node's send queue to the leader
-   * is full.
+   * The leader has too many bytes of uncommitted or unapplied entries, or this node's send queue to
+   * the leader is full.
    */
   | 'overloaded'
   /** A leadership transfer is in progress (`transferring`) or has failed (`transfer-failed`). */

@@ -7,11 +7,16 @@
 // - `snapshot`: the entries that the follower needs have been compacted (section 7). The leader
 //   sends its snapshot, one chunk at a time.
 //
+// In the first two modes, entries that have left memory are read from disk if they are still there,
+// and a follower whose application is too far behind gets none.
+//
 // See acknowledgement.ts for the responses, and follower.ts for the follower's side.
 
 import { assert, present } from '../../base/assert.ts';
 import { latestConfiguration, peersOf } from './configuration.ts';
+import type { Event } from './events.ts';
 import { bytesOf, type Entry, type NodeId, payloadBytesOf } from './messages.ts';
+import { Sequence } from './sequence.ts';
 import type { Progress, State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
 
@@ -34,6 +39,7 @@ function initialProgress(next: number): Progress {
     missedQuorumChecks: 0,
     sentCommitIndex: 0,
     round: 0,
+    applyLag: null,
   };
 }
 
@@ -92,40 +98,98 @@ export function replicateToAll(context: StepContext): void {
  * entries, sends any new commit index instead.
  */
 function replicate(context: StepContext, peer: NodeId): void {
-  let progress = progressOf(context.state, peer);
-  const { next, mode } = progress;
-  if (mode.name === 'snapshot') {
+  const { state } = context;
+  const progress = progressOf(state, peer);
+  if (progress.mode.name === 'snapshot') {
     return;
   }
-  if (next <= context.state.logStart.index) {
-    beginSnapshot(context, peer);
-    return;
-  }
-
-  if (mode.name === 'probe') {
-    if (mode.awaitsResponse) {
-      return;
+  if (progress.next <= state.logStart.index) {
+    if (!mayBeOnDisk(state, progress) || hasRoomInFlight(state, progress)) {
+      fetchCompacted(context, peer);
     }
-    // An AppendEntries probe may be rejected or resent, so send it without entries if the next
-    // entry is oversized.
-    const batch = batchFrom(context.state, next);
-    sendEntries(context, peer, inflightCost(context.state, batch) > 1 ? [] : batch);
     return;
   }
 
-  const { log, config } = context.state;
-
-  while (progress.next <= log.last && hasRoomInFlight(progress, config.maxInflightMessages)) {
-    sendEntries(context, peer, batchFrom(context.state, progress.next));
-    progress = progressOf(context.state, peer);
-  }
-  if (progress.mode.name === 'replicate' && progress.mode.inflight === 0) {
+  fillWindow(context, peer, state);
+  const { mode } = progressOf(context.state, peer);
+  if (mode.name === 'replicate' && mode.inflight === 0) {
     sendCommitIndex(context, peer);
   }
 }
 
-function hasRoomInFlight({ mode }: Progress, maxInflightMessages: number): boolean {
-  return mode.name === 'replicate' && mode.inflight < maxInflightMessages;
+/** A part of the leader's log: either the one in memory, or one that was read from disk. */
+type LogPart = Pick<State, 'log' | 'logStart'>;
+
+/** Sends a follower as many of its next entries as it may have in flight. */
+function fillWindow(context: StepContext, peer: NodeId, part: LogPart): void {
+  const { state } = context;
+  let progress = progressOf(state, peer);
+  if (progress.mode.name === 'probe' && hasRoomInFlight(state, progress)) {
+    // An AppendEntries probe may be rejected or resent, so send it without entries if the next
+    // entry is oversized.
+    const batch = batchFrom(state, part, progress.next);
+    sendEntries(context, peer, inflightCost(state, batch) > 1 ? [] : batch, part);
+    return;
+  }
+
+  while (progress.next <= part.log.last && hasRoomInFlight(state, progress)) {
+    sendEntries(context, peer, batchFrom(state, part, progress.next), part);
+    progress = progressOf(context.state, peer);
+  }
+}
+
+function hasRoomInFlight({ config }: State, { mode, applyLag }: Progress): boolean {
+  if (applyLag?.isFull || mode.name === 'snapshot') {
+    return false;
+  }
+  return mode.name === 'probe' ? !mode.awaitsResponse : mode.inflight < config.maxInflightMessages;
+}
+
+/** The log is kept on disk only for followers whose place in it is known (`catchUpIndexes`). */
+function mayBeOnDisk({ config }: State, { match }: Progress): boolean {
+  return config.readsLogFromDisk && match > 0;
+}
+
+/** Turns to the disk or to the snapshot, for a follower whose next entry has left memory. */
+function fetchCompacted(context: StepContext, peer: NodeId): void {
+  const { config, commitIndex, durableIndex } = context.state;
+  const progress = progressOf(context.state, peer);
+  if (!mayBeOnDisk(context.state, progress)) {
+    beginSnapshot(context, peer);
+    return;
+  }
+  // A snapshot can overtake the writes of the log. The next heartbeat then tries again.
+  const stableIndex = Math.min(commitIndex, durableIndex);
+  if (progress.next <= stableIndex) {
+    const maxEntries = config.maxEntriesPerMessage * config.maxInflightMessages;
+    context.emit({ type: 'read-log', to: peer, prevLogIndex: progress.next - 1, maxEntries, stableIndex });
+  }
+}
+
+/** Sends entries from the disk. They are committed, so it does not matter when they were read. */
+export function onLogRead(context: StepContext, { to, prevLogIndex, slice }: Event & { type: 'log-read' }): void {
+  const { state } = context;
+  if (state.role.name !== 'leader' || !isTrackedPeer(state, to)) {
+    return;
+  }
+  context.shouldReplicate = true;
+  const progress = progressOf(state, to);
+  if (progress.mode.name === 'snapshot' || progress.next !== prevLogIndex + 1) {
+    return;
+  }
+  if (slice === null) {
+    beginSnapshot(context, to);
+    return;
+  }
+
+  const logStart = { index: prevLogIndex, term: slice.prevLogTerm };
+  const part = { logStart, log: Sequence.of(progress.next, slice.entries) };
+  if (hasRoomInFlight(state, progress)) {
+    fillWindow(context, to, part);
+  } else {
+    // This read was for a heartbeat, which needs the term of the last entry sent to detect loss.
+    sendEntries(context, to, [], part);
+  }
 }
 
 /**
@@ -148,7 +212,12 @@ function sendCommitIndex(context: StepContext, peer: NodeId): void {
  * Sends these entries to a follower. An empty message only checks whether the follower's log
  * matches the leader's up to this point.
  */
-function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry[]): void {
+function sendEntries(
+  context: StepContext,
+  peer: NodeId,
+  entries: readonly Entry[],
+  part: LogPart = context.state,
+): void {
   const { state, leader } = context;
   const progress = progressOf(state, peer);
   const prevLogIndex = progress.next - 1;
@@ -156,7 +225,7 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
     kind: 'append-entries',
     term: state.term,
     prevLogIndex,
-    prevLogTerm: termAt(state, prevLogIndex),
+    prevLogTerm: termAt(part, prevLogIndex),
     entries,
     leaderCommit: state.commitIndex,
     round: leader.round,
@@ -188,20 +257,20 @@ function inflightCost({ config }: State, entries: readonly Entry[]): number {
 }
 
 /** Returns the entries from index `from` that fit in one message. The first one always fits. */
-function batchFrom(state: State, from: number): Entry[] {
-  const { maxEntriesPerMessage, maxBytesPerMessage } = state.config;
-  const maxIndex = Math.min(state.log.last, from + maxEntriesPerMessage - 1);
+function batchFrom({ config }: State, { log }: LogPart, from: number): Entry[] {
+  const { maxEntriesPerMessage, maxBytesPerMessage } = config;
+  const maxIndex = Math.min(log.last, from + maxEntriesPerMessage - 1);
   let bytes = 0;
   let to = from - 1;
   while (to < maxIndex) {
-    const entry = state.log.get(to + 1);
+    const entry = log.get(to + 1);
     bytes += payloadBytesOf(entry);
     if (bytes > maxBytesPerMessage && to >= from) {
       break;
     }
     to++;
   }
-  return state.log.slice(from, to);
+  return log.slice(from, to);
 }
 
 /**
@@ -244,7 +313,7 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
     return;
   }
   if (mode.name !== 'snapshot') {
-    beginSnapshot(context, peer);
+    fetchCompacted(context, peer);
   }
   sendBareHeartbeat(context, peer);
 }
@@ -364,6 +433,7 @@ export function copyProgress(old: Progress, change: Partial<Progress>): Progress
     missedQuorumChecks: old.missedQuorumChecks,
     sentCommitIndex: old.sentCommitIndex,
     round: old.round,
+    applyLag: old.applyLag,
   };
   return Object.assign(copy, change);
 }

@@ -152,10 +152,19 @@ function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly
     return;
   }
 
-  appendRequests(context, origin, requests);
+  // A leader whose application is too slow must still be able to hand over.
+  if (context.state.applyLag?.isFull) {
+    rejectRequests(context, origin, requests.filter(needsEntry), 'overloaded');
+  } else {
+    appendRequests(context, origin, requests);
+  }
   for (const request of requests) {
     handleAdminRequest(context, origin, request);
   }
+}
+
+function needsEntry({ request }: ClientRequest): boolean {
+  return request.type === 'broadcast' || request.type === 'open-session';
 }
 
 /** Appends an entry for each message and new session, and remembers whom to answer on commit. */
@@ -226,6 +235,9 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
     reply(context, requester, { ok: true, index: commitIndex, position: applied.position });
   } else if (!isVoter(latestConfiguration(context.state), to)) {
     reply(context, requester, definiteFailure('not-a-voter'));
+  } else if (progressOf(context.state, to).missedQuorumChecks > 1) {
+    // Waiting for a silent target would only block writes.
+    reply(context, requester, definiteFailure('transfer-failed'));
   } else {
     context.updateLeader({ transfer: { ...requester, to, timeoutNowSent: false } });
     context.emit({ type: 'set-timer', timer: 'election' });
@@ -236,7 +248,7 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
 /**
  * Tells the target of a leadership transfer to start an election, once the target has the entire
  * log and that log is committed. Waiting for the commit means that no request is left with an
- * unknown outcome.
+ * unknown outcome. The target's application must not lag either, or it could not serve.
  *
  * This leader also gives up its read lease. The lease assumes that nodes refuse to vote while they
  * hear from a leader, but in a transfer they vote anyway (dissertation, section 6.4.1).
@@ -247,11 +259,17 @@ export function maybeSendTimeoutNow(context: StepContext): void {
     return;
   }
   const { to } = role.transfer;
-  if (!isTrackedPeer(context.state, to) || progressOf(context.state, to).match < log.last) {
+  if (!isTrackedPeer(context.state, to) || !canTakeOver(context.state, to)) {
     return;
   }
   context.updateLeader({ transfer: { ...role.transfer, timeoutNowSent: true }, leaseUntilMs: null });
   context.send(to, { kind: 'timeout-now', term });
+}
+
+/** Whether a follower has the leader's whole log, and its application keeps up. */
+function canTakeOver(state: State, follower: NodeId): boolean {
+  const { match, applyLag } = progressOf(state, follower);
+  return match >= state.log.last && applyLag === null;
 }
 
 export function onTimeoutNow(context: StepContext, term: number): void {

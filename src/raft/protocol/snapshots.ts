@@ -6,9 +6,9 @@
 // may therefore finish a transfer from a *former leader*. See replication.ts for the sending side.
 
 import { assert, present } from '../../base/assert.ts';
-import { followLeader, rejectStaleTerm } from './follower.ts';
+import { acceptance, followLeader, rejectStaleTerm } from './follower.ts';
 import { type MessageOf, type NodeId, payloadBytesOf, type SnapshotMeta } from './messages.ts';
-import type { Progress, SnapshotReceiving, State } from './state.ts';
+import type { SnapshotReceiving, State } from './state.ts';
 import { configurationsIn, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
 /**
@@ -31,25 +31,21 @@ export function snapshotOf(state: State): SnapshotMeta | null {
 }
 
 /**
- * Whether any responsive follower is receiving a snapshot, or is so far behind that it would need
- * one after the next compaction. This is a bad time to take a new snapshot, because the follower
- * might have to start catching up all over again.
+ * Returns the indexes after which followers need the log, so that the leader keeps it on disk. A
+ * follower that is in the middle of catching up counts even while it is silent, because restoring a
+ * snapshot may block it.
  */
-export function isCatchingUp(state: State): boolean {
-  const { config, commitIndex } = state;
-  const maxLag = Math.max(config.keptEntries, config.maxCatchUpEntries);
-  return activeFollowers(state).some(({ mode, match }) => mode.name === 'snapshot' || commitIndex - match > maxLag);
-}
-
-/** The followers that have responded within roughly the last election timeout. */
-function activeFollowers({ role, config, configurations }: State): Progress[] {
+export function catchUpIndexes({ role, logStart }: State): number[] {
   if (role.name !== 'leader') {
     return [];
   }
-  const members = configurations.at(-1)?.configuration ?? [];
-  return role.progress.filter(
-    ({ missedQuorumChecks }, index) => members[index]?.id !== config.id && missedQuorumChecks < 2,
-  );
+  return role.progress.flatMap(({ mode, match, missedQuorumChecks }) => {
+    const isResponsive = missedQuorumChecks < 2;
+    if (mode.name === 'snapshot') {
+      return isResponsive || mode.offset > 0 ? [mode.snapshot.index] : [];
+    }
+    return match > 0 && (isResponsive || match < logStart.index) ? [match] : [];
+  });
 }
 
 /** Handles a snapshot chunk received by a follower (figure 13). */
@@ -69,7 +65,7 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
 
   followLeader(context, from);
   if (snapshot.index <= context.state.commitIndex) {
-    context.sendWhenDurable(from, { kind: 'append-accepted', term, matchIndex: snapshot.index, round });
+    context.sendWhenDurable(from, acceptance(context.state, snapshot.index, round));
     return;
   }
   if (!resumeFromFormerLeader(context, from, snapshot)) {
@@ -171,11 +167,10 @@ export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): v
 /**
  * Returns the index of the last log entry to drop after a snapshot. Some recent entries are
  * retained even though the snapshot covers them, because a follower that lacks them would otherwise
- * need the entire snapshot.
+ * need the disk, or the entire snapshot.
  */
 function compactionIndex(state: State, index: number): number {
   const { logStart, log, config } = state;
-  const minMatch = minMatchIndex(state);
 
   // Walk back from the snapshot's last entry until enough entries or bytes are retained.
   let last = Math.min(index, log.last);
@@ -183,22 +178,12 @@ function compactionIndex(state: State, index: number): number {
   while (last > logStart.index) {
     const entry = log.get(last);
     bytes += payloadBytesOf(entry);
-    const keptEntries = last > minMatch ? Math.max(config.maxCatchUpEntries, config.keptEntries) : config.keptEntries;
-    if (index - last >= keptEntries || bytes > config.keptBytes) {
+    if (index - last >= config.keptEntries || bytes > config.keptBytes) {
       break;
     }
     last--;
   }
   return last;
-}
-
-/**
- * Returns the lowest match index among responsive followers, ignoring those that are receiving a
- * snapshot.
- */
-function minMatchIndex(state: State): number {
-  const matches = activeFollowers(state).flatMap(({ mode, match }) => (mode.name === 'snapshot' ? [] : [match]));
-  return Math.min(state.log.last, ...matches);
 }
 
 /**
@@ -228,7 +213,7 @@ export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta)
   if (leader === null) {
     return;
   }
-  context.sendWhenDurable(leader, { kind: 'append-accepted', term: state.term, matchIndex: snapshot.index, round: 0 });
+  context.sendWhenDurable(leader, acceptance(context.state, snapshot.index, 0));
 }
 
 function install(context: StepContext, snapshot: SnapshotMeta): void {

@@ -7,7 +7,7 @@
 // The commit index may be ahead of the durable index, because a majority need not include this
 // node. Only `DurableState` survives a crash.
 
-import type { Configuration, Entry, NodeId, SessionRecord, SnapshotMeta } from './messages.ts';
+import type { ApplyLag, Configuration, Entry, NodeId, SessionRecord, SnapshotMeta } from './messages.ts';
 import type { Sequence } from './sequence.ts';
 
 /** The protocol's settings. They do not change while the node is running. */
@@ -50,11 +50,10 @@ export interface ProtocolConfig {
    */
   readonly keptEntries: number;
   /**
-   * The number of log entries to keep in memory after a snapshot has covered them, if a responsive
-   * follower has not received them yet. For such entries, this limit replaces `keptEntries` if it
-   * is higher.
+   * Whether the driver performs `read-log`. If not, a follower gets a snapshot as soon as its next
+   * entry has left the leader's memory.
    */
-  readonly maxCatchUpEntries: number;
+  readonly readsLogFromDisk: boolean;
   /**
    * The approximate size limit, in bytes, for log entries kept in memory after a snapshot has
    * covered them.
@@ -101,6 +100,8 @@ export interface Progress {
   readonly sentCommitIndex: number;
   /** The latest heartbeat round that this follower has acknowledged. */
   readonly round: number;
+  /** The lag of the follower's application, as of its last acknowledgement. */
+  readonly applyLag: ApplyLag | null;
 }
 
 /** How a leader is currently sending its log to a follower. */
@@ -319,6 +320,8 @@ export interface State {
   readonly configurations: readonly { readonly index: number; readonly configuration: Configuration }[];
   readonly commitIndex: number;
   readonly applied: AppliedState;
+  /** The lag of this node's application, as the driver last reported it. */
+  readonly applyLag: ApplyLag | null;
   readonly role: Role;
   /**
    * The time of the last message from a leader. Null if there has been none, or if an election

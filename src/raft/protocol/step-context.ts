@@ -45,6 +45,7 @@ export class StepContext {
       configurations: old.configurations,
       commitIndex: old.commitIndex,
       applied: old.applied,
+      applyLag: old.applyLag,
       role: old.role,
       lastContactMs: old.lastContactMs,
       lastWrite: old.lastWrite,
@@ -212,7 +213,7 @@ export function configurationsIn(first: number, entries: readonly Entry[]): Stat
 }
 
 /** Returns the term of a log entry, or of the entry just before the start of the log. */
-export function termAt(state: State, index: number): number {
+export function termAt(state: Pick<State, 'log' | 'logStart'>, index: number): number {
   return index === state.logStart.index ? state.logStart.term : state.log.get(index).term;
 }
 

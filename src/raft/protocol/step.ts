@@ -35,10 +35,10 @@ import {
   resendVoteRequests,
 } from './election.ts';
 import type { Effect, Event, Step, TimerName, Transition } from './events.ts';
-import { onAppendEntries, onCommit } from './follower.ts';
+import { onAppendEntries, onApplyLag, onCommit } from './follower.ts';
 import type { Message, NodeId } from './messages.ts';
 import { onForwardRead, onRead, onReadIndex } from './reads.ts';
-import { onBacklog, onHeartbeatTimeout, onSnapshotDeleted, replicateToAll } from './replication.ts';
+import { onBacklog, onHeartbeatTimeout, onLogRead, onSnapshotDeleted, replicateToAll } from './replication.ts';
 import { onForward, onForwardDropped, onForwardResponses, onRequests, onTimeoutNow } from './requests.ts';
 import { Sequence } from './sequence.ts';
 import { onInstallSnapshot, onLocalSnapshot, onSnapshotReceived } from './snapshots.ts';
@@ -95,6 +95,12 @@ function handle(context: StepContext, event: Event): void {
     case 'persisted':
       onPersisted(context, event.write);
       break;
+    case 'apply-lag':
+      onApplyLag(context, event.applyLag);
+      break;
+    case 'log-read':
+      onLogRead(context, event);
+      break;
     case 'snapshot-stored':
       if (event.origin === 'local') {
         onLocalSnapshot(context, event.snapshot);
@@ -146,6 +152,7 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     configurations,
     commitIndex: logStart.index,
     applied: { position: snapshot?.position ?? 0, sessions: snapshot?.sessions ?? [] },
+    applyLag: null,
     role: { name: 'follower', leader: null, forwarded: [], receiving: null },
     // With leases, act as if a leader had just been heard from, so that this node refuses to vote
     // for the minimum election timeout. It may have acknowledged a heartbeat just before it

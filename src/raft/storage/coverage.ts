@@ -1,3 +1,4 @@
+import { present } from '../../base/assert.ts';
 import type { Checkpoint, LoggedWrite } from './groups.ts';
 
 /**
@@ -34,6 +35,21 @@ export class SegmentCoverage {
         segment.firstIndex = Math.min(segment.firstIndex, truncateFrom);
       }
     }
+  }
+
+  /**
+   * Returns the segment in which an entry was last written, and the last index for which that is
+   * so. Later entries in that segment have been overwritten.
+   */
+  locate(index: number): { readonly number: number; readonly lastIndex: number } {
+    const offset = this.#segments.findLastIndex(({ firstIndex }) => firstIndex <= index);
+    const { number } = present(this.#segments[offset], () => `a segment must have entry ${index}`);
+    return { number, lastIndex: (this.#segments[offset + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) - 1 };
+  }
+
+  /** The number of segments that a snapshot at `to` makes obsolete, and one at `from` does not. */
+  countBetween(from: number, to: number): number {
+    return this.#segments.filter(({ firstIndex }) => firstIndex > from && firstIndex <= to).length;
   }
 
   /** Removes the segments made obsolete by a snapshot up to `index`, and returns their numbers. */

@@ -3,17 +3,18 @@
 //   boot, identity     the owner, the boot count and random IDs (boot-record.ts, identity.ts)
 //   log-N.wal          the log's segments: term, vote and entries (segmented-log.ts)
 //   durable            how far the log is known to be synced (durable-mark.ts)
-//   snapshot-N.snap    the two newest snapshots (snapshot-files.ts)
+//   snapshot-N.snap    the two newest snapshots, and those being sent (snapshot-files.ts)
 //
-// A segment is deleted only after a snapshot that covers it is durable. Log writes start at once;
-// all other operations run one at a time, in a `JobQueue`.
+// A segment is deleted only after a snapshot that covers it is durable, and followers can do without
+// it (retained-log.ts). Log writes start at once; all other operations run one at a time, in a
+// `JobQueue`.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, ChaosError, failure, success } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { KnownCluster } from '../codec/directories.ts';
-import type { Write } from '../protocol/events.ts';
+import type { LogSlice, Write } from '../protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../protocol/messages.ts';
 import { assertNotBackup, type BootInfo, type DirectoryOwner, recordBoot, storeCluster } from './boot-record.ts';
 import { Directory } from './directory.ts';
@@ -22,10 +23,11 @@ import { logFile } from './file-format.ts';
 import type { IdSource } from './identity.ts';
 import { JobQueue } from './job-queue.ts';
 import { type LogReplay, liveSegmentNumbers, readLog, resumeLog } from './log-replay.ts';
+import { RetainedLog } from './retained-log.ts';
 import { type OpenedLog, SegmentedLog } from './segmented-log.ts';
 import { segmentNameOf, segmentNumbers, segmentTempName } from './segments.ts';
 import { SnapshotFiles, type SnapshotOrigin, snapshotTempNames } from './snapshot-files.ts';
-import type { RecoveredState, SnapshotChunk, SnapshotChunkWrite, Storage, StorageEvents } from './storage.ts';
+import type { LogRange, RecoveredState, SnapshotChunk, SnapshotChunkWrite, Storage, StorageEvents } from './storage.ts';
 
 export interface FileStorageOptions {
   /** The approximate maximum size of a log file, in bytes. */
@@ -35,6 +37,8 @@ export interface FileStorageOptions {
    * full.
    */
   readonly snapshotChunkBytes?: number;
+  /** The space for the log that followers need, in addition to twice the snapshot's size. */
+  readonly catchUpBytes?: number;
   /** Whether the caller has created and locked the directory, and will unlock it. */
   readonly isLocked?: boolean;
 }
@@ -42,6 +46,7 @@ export interface FileStorageOptions {
 export const defaultSizes = {
   segmentBytes: 8 * 1024 * 1024,
   snapshotChunkBytes: 64 * 1024,
+  catchUpBytes: 64 * 1024 * 1024,
 } satisfies FileStorageOptions;
 
 /**
@@ -53,19 +58,23 @@ export class FileStorage implements Storage {
   readonly #clock: Clock;
   readonly #directory: Directory;
   readonly #segmentBytes: number;
+  readonly #catchUpBytes: number;
   readonly #snapshots: SnapshotFiles;
   readonly #jobs = new JobQueue();
   #unlock: (() => Promise<void>) | null = null;
   #claimed: { readonly owner: DirectoryOwner; readonly boot: BootInfo } | null = null;
   #log: SegmentedLog | null = null;
+  #retained: RetainedLog | null = null;
+  #events: StorageEvents | null = null;
   #mark: DurableMark | null = null;
   #closed = false;
 
   constructor(clock: Clock, disk: Disk, directory: string, options: FileStorageOptions = {}) {
-    const { segmentBytes, snapshotChunkBytes } = { ...defaultSizes, ...options };
+    const { segmentBytes, snapshotChunkBytes, catchUpBytes } = { ...defaultSizes, ...options };
     this.#clock = clock;
     this.#directory = new Directory(clock, disk, directory);
     this.#segmentBytes = segmentBytes;
+    this.#catchUpBytes = catchUpBytes;
     if (options.isLocked) {
       this.#unlock = async () => {};
     }
@@ -122,6 +131,14 @@ export class FileStorage implements Storage {
     this.#enqueue('reading a snapshot', () => this.#snapshots.read(index, offset, maxBytes), done);
   }
 
+  get retainedIndex(): number {
+    return this.#retained?.index ?? 0;
+  }
+
+  readLog(range: LogRange, done: Callback<LogSlice | null>): void {
+    this.#enqueue('reading the log', () => present(this.#retained, 'storage is open').read(range), done);
+  }
+
   /**
    * Unlocks the directory once all pending operations have finished. Otherwise a late write could
    * corrupt the files of the next process to lock it.
@@ -153,7 +170,7 @@ export class FileStorage implements Storage {
   async #store(origin: SnapshotOrigin, chunk: SnapshotChunkWrite): Promise<void> {
     await this.#snapshots.store(origin, chunk);
     if (chunk.last) {
-      await this.#deleteObsoleteFiles();
+      await this.#deleteObsoleteFiles(2 * (chunk.offset + chunk.data.length) + this.#catchUpBytes);
     }
   }
 
@@ -193,7 +210,7 @@ export class FileStorage implements Storage {
     this.#mark = await openMark(this.#clock, directory);
     const resumed = await resumeLog(directory, replay);
     await this.#startLog(events, { replay, resumed, mark: this.#mark }, entries === 'stale' ? snapshot : null);
-    await this.#deleteObsoleteFiles();
+    await this.#deleteObsoleteFiles(0);
 
     const { term, votedFor } = replay.image;
     const tornBytes = replay.segments.reduce((sum, segment) => sum + segment.tornBytes, 0);
@@ -212,6 +229,8 @@ export class FileStorage implements Storage {
       onFailure: (error) => (resetEvents ?? events).onFailure(error),
     });
     this.#log = log;
+    this.#events = events;
+    this.#retained = new RetainedLog(this.#clock, this.#directory, log, opened.replay.coverage);
     if (restart === null) {
       return;
     }
@@ -227,9 +246,12 @@ export class FileStorage implements Storage {
     resetEvents = null;
   }
 
-  async #deleteObsoleteFiles(): Promise<void> {
-    await this.#snapshots.prune();
-    await this.#log?.dropCovered(this.#snapshots.newestIndex);
+  async #deleteObsoleteFiles(maxRetainedBytes: number): Promise<void> {
+    const retained = present(this.#retained, 'storage is open');
+    const needed = this.#events?.catchUpIndexes?.() ?? [];
+    const kept = retained.advance(this.#snapshots.newestIndex, needed, maxRetainedBytes / this.#segmentBytes);
+    await this.#snapshots.prune(kept);
+    await this.#log?.dropCovered(retained.index);
   }
 
   async #closeFiles(): Promise<void> {
@@ -275,7 +297,7 @@ export async function readStored(directory: Directory, snapshots: SnapshotFiles)
   const mark = await readMark(directory);
   const names = await directory.names();
   const snapshot = await snapshots.open(names);
-  const replay = await readLog(directory, names);
+  const replay = await readLog(directory, names, snapshot?.index);
   const entries = entriesAfter(snapshot, replay, directory.path);
   if (mark !== null) {
     checkMark(directory, mark, replay);

@@ -55,6 +55,8 @@ interface GroupLocation {
  */
 const groupWriter = new ByteWriter(64 * 1024);
 
+const sliceBytes = 256 * 1024;
+
 /**
  * Reads a log's segments in ascending order. A power failure can tear only the last group, because
  * each group is durable before the next one is written. Throws `corrupt-log` on any other damage.
@@ -71,6 +73,11 @@ export class LogReplay {
 
   /** Replays the next segment. */
   add(number: number, path: string, file: Uint8Array): void {
+    Array.from(this.addInSlices(number, path, file));
+  }
+
+  /** Like `add`, but yields now and then, so that a running node can send its heartbeats. */
+  *addInSlices(number: number, path: string, file: Uint8Array): Generator<void> {
     checkSegmentHeader(path, number, file);
     if (this.segments.length === 0 && number > 1) {
       this.lastGroup = null;
@@ -90,6 +97,9 @@ export class LogReplay {
       sealed = group.sealsSegment;
       groupStart = end;
       end = reader.position;
+      if (Math.floor(end / sliceBytes) > Math.floor(groupStart / sliceBytes)) {
+        yield;
+      }
     }
 
     const last = groupStart === null ? null : { start: groupStart, bytes: file.slice(groupStart, end) };
@@ -291,6 +301,14 @@ class LogImage {
     return offset === 0 ? this.entries : this.entries.slice(offset);
   }
 
+  /** Frees the entries before `index`. */
+  dropBefore(index: number): void {
+    const dropped = this.entries.splice(0, index - 1 - this.start.index);
+    if (dropped.length > 0) {
+      this.start = { index: this.start.index + dropped.length, term: dropped.at(-1)!.term };
+    }
+  }
+
   #restart(after: LogStart): void {
     this.start = after;
     this.entries = [];
@@ -325,7 +343,8 @@ export function liveSegmentNumbers(names: readonly string[]): number[] {
   return numbers.slice(Math.max(0, first));
 }
 
-export async function readLog(directory: Directory, names: readonly string[]): Promise<LogReplay> {
+/** Replays the log. Entries before `firstIndex` are not kept, since they may not fit in memory. */
+export async function readLog(directory: Directory, names: readonly string[], firstIndex = 0): Promise<LogReplay> {
   const replay = new LogReplay();
   for (const number of liveSegmentNumbers(names)) {
     const name = segmentNameOf(number);
@@ -335,6 +354,7 @@ export async function readLog(directory: Directory, names: readonly string[]): P
       throw logFile.corruptionError(path, 0, 'disappeared while the log was read');
     }
     replay.add(number, path, file);
+    replay.image.dropBefore(firstIndex);
   }
   replay.finish();
   return replay;

@@ -71,6 +71,13 @@ export class SegmentedLog {
     }
   }
 
+  /** Reads a segment's file, without any group that is still being written. */
+  async readSegment(number: number): Promise<Uint8Array | null> {
+    const end = number === this.#current.number ? this.#current.end : undefined;
+    const file = await this.#directory.read(segmentNameOf(number));
+    return file?.subarray(0, end) ?? null;
+  }
+
   /** Deletes the segments covered by a durable snapshot at `index`. */
   async dropCovered(index: number): Promise<void> {
     for (const number of this.#coverage.dropBefore(index)) {

@@ -74,9 +74,11 @@ export class SnapshotFiles {
     return await this.#withReader(index, (reader) => reader.read(offset, maxBytes));
   }
 
-  /** Deletes all but the two newest snapshots. */
-  async prune(): Promise<void> {
-    for (const index of this.#indices.splice(maxSnapshots)) {
+  /** Deletes all snapshots but the two newest, and those at `keptIndexes`. */
+  async prune(keptIndexes: readonly number[]): Promise<void> {
+    const obsolete = this.#indices.slice(maxSnapshots).filter((index) => !keptIndexes.includes(index));
+    this.#indices = this.#indices.filter((index) => !obsolete.includes(index));
+    for (const index of obsolete) {
       await this.#directory.remove(snapshotFileName(index));
     }
   }

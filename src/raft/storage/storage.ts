@@ -1,5 +1,5 @@
 import type { Callback, ChaosError } from '../../base/errors.ts';
-import type { Write } from '../protocol/events.ts';
+import type { LogSlice, Write } from '../protocol/events.ts';
 import type { SnapshotMeta } from '../protocol/messages.ts';
 import type { DurableState } from '../protocol/state.ts';
 
@@ -13,7 +13,7 @@ export interface Storage {
    * Stores a chunk of a snapshot taken by this node. Chunks arrive in order, and offset 0 starts a
    * new snapshot. Once `done` is called, the caller may reuse the buffer. For the last chunk,
    * `done` also signals that the snapshot is durable, so the log entries it covers may be deleted.
-   * The two newest snapshots are kept.
+   * The two newest snapshots are kept, and what `StorageEvents.catchUpIndexes` asks for.
    */
   saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
@@ -25,8 +25,20 @@ export interface Storage {
    * stored.
    */
   readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotChunk | null>): void;
+  /** The index after which the log is kept: that of the newest snapshot, or of a follower. */
+  readonly retainedIndex: number;
+  /** Reads at least one entry. The result is null if `prevLogIndex` is below `retainedIndex`. */
+  readLog(range: LogRange, done: Callback<LogSlice | null>): void;
   /** Unlocks the storage. */
   close(done: Callback<void>): void;
+}
+
+/** Up to `maxEntries` entries after `prevLogIndex`, and none after `stableIndex`. */
+export interface LogRange {
+  readonly prevLogIndex: number;
+  readonly maxEntries: number;
+  /** The entries up to this index are committed and durable, so they may be cached. */
+  readonly stableIndex: number;
 }
 
 export interface SnapshotChunkWrite {
@@ -49,6 +61,11 @@ export interface StorageEvents {
   onDurable(write: number): void;
   /** Reports that no further write will become durable, so the node must stop. */
   onFailure(error: ChaosError): void;
+  /**
+   * Asked before files are deleted. Followers still need the log after these indexes, and any
+   * snapshots at them. The storage keeps those, unless they take too much space.
+   */
+  catchUpIndexes?(): readonly number[];
 }
 
 export interface RecoveredState {

@@ -20,6 +20,7 @@ import type {
 
 /** Storage whose writes complete only when the script says so. */
 export class ScriptedDisk implements Storage {
+  readonly retainedIndex = 0;
   readonly #writes: Write[] = [];
   readonly #snapshots: (StoredSnapshot & { readonly done: Callback<void> })[] = [];
   #content: DiskContent;
@@ -28,6 +29,10 @@ export class ScriptedDisk implements Storage {
 
   constructor(content: DiskContent) {
     this.#content = recoverDisk(content);
+  }
+
+  readLog(): void {
+    throw new Error('the model does not set readsLogFromDisk');
   }
 
   get content(): DiskContent {

@@ -49,7 +49,11 @@ export class ScriptedNode {
       electionTimeoutMs: [delaysMs.election, delaysMs.voteResend] as const,
       heartbeatIntervalMs: delaysMs.heartbeat,
     };
-    const bytes = { snapshotBytes: Number.POSITIVE_INFINITY, maxChunkBytes: config.chunkBytes };
+    const bytes = {
+      snapshotBytes: Number.POSITIVE_INFINITY,
+      maxChunkBytes: config.chunkBytes,
+      maxUnappliedBytes: Number.POSITIVE_INFINITY,
+    };
     const settings = { config, boot, hasLog: false, timing, snapshotEvery: null as number | null, ...bytes };
     this.#settings = settings;
     const fromRecovered: Step = (state, event) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { snapshotOf } from '../../../src/raft/protocol/snapshots.ts';
+import { catchUpIndexes, snapshotOf } from '../../../src/raft/protocol/snapshots.ts';
 import { ProtocolCluster } from './cluster.ts';
 import { beat, broadcastMany, counted, led, three } from './scenes.ts';
 import { members } from './setup.ts';
@@ -31,9 +31,9 @@ describe('compaction (section 7)', () => {
     expect(cluster.delivered('c')).toHaveLength(9);
   });
 
-  it('keeps more entries for a lagging follower, but only if it responds', () => {
+  it('keeps the log on disk for a lagging follower, but only if it responds', () => {
     for (const replies of [true, false]) {
-      const cluster = led(three, { config: { keptEntries: 2, maxCatchUpEntries: 8, checkQuorum: true } });
+      const cluster = led(three, { config: { keptEntries: 2, checkQuorum: true } });
       broadcastMany(cluster, 'a', 6, ['c']);
       // The first quorum check only resets the counters; the second one detects the silence.
       cluster.timeout('a');
@@ -42,12 +42,7 @@ describe('compaction (section 7)', () => {
         cluster.timeout('a');
       }
       cluster.settle(['c']);
-      cluster.snapshot('a');
-      cluster.store('a');
-      expect(cluster.state('a').logStart).toEqual({ index: replies ? 1 : 5, term: 1 });
-      const chunks = counted(cluster, 'install-snapshot', () => beat(cluster, 'a'));
-      expect(chunks > 0).toBe(!replies);
-      expect(cluster.delivered('c')).toHaveLength(6);
+      expect(catchUpIndexes(cluster.state('a'))).toEqual(replies ? [7, 1] : [7]);
     }
   });
 

@@ -33,6 +33,8 @@ export function perform(cluster: ProtocolCluster, name: NodeId, member: ClusterM
     case 'send-snapshot':
       sendSnapshot(cluster, name, member.disk, effect);
       return;
+    case 'read-log':
+      throw new Error('these clusters do not set readsLogFromDisk');
     case 'store-snapshot':
       member.disk.receive(effect);
       return;

@@ -57,7 +57,6 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
     preVote: fc.boolean(),
     checkQuorum: fc.boolean(),
     keptEntries: fc.constantFrom(0, 3),
-    maxCatchUpEntries: fc.constantFrom(0, 6),
     keptBytes: fc.constantFrom(3, 1_000_000),
     maxSessions: fc.constantFrom(1, 3),
   }),

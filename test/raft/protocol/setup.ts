@@ -29,7 +29,7 @@ export const smallConfig = {
   maxUncommittedBytes: 1_000_000,
   chunkBytes: 25,
   keptEntries: 0,
-  maxCatchUpEntries: 0,
+  readsLogFromDisk: false,
   keptBytes: 1_000_000,
   maxSessions: 3,
   preVote: false,
