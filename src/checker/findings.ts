@@ -12,7 +12,16 @@ import type { Overview } from './overview.ts';
 import { isProtocolRule, protocolRules } from './protocol.ts';
 import type { Anomaly, AnomalyCollector, FaultRecord, Finding } from './verdict.ts';
 
-const livenessRules = ['stalled', 'stuck-request', 'spurious-election', 'spurious-error'];
+const livenessRules = [
+  'stalled',
+  'stuck-request',
+  'spurious-election',
+  'spurious-error',
+  'bounded-resources',
+  'catch-up',
+  'true-status',
+  'handover',
+];
 
 /**
  * Kinds of anomalies that are views of one defect, each list beginning with the kind that best

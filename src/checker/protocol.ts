@@ -50,6 +50,13 @@ import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
  * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request
  *   itself explains it.
  * - `stalled`: a node takes the steps that it can take, and healthy nodes make progress promptly.
+ *
+ * Or one that operators rely on:
+ * - `bounded-resources`: a node takes its snapshots, frees the log that no node needs, and takes no
+ *   more entries while it has too many to apply.
+ * - `catch-up`: a follower that keeps responding needs at most one snapshot from a leader.
+ * - `true-status`: `status` and `metrics` are true, including the followers' lag.
+ * - `handover`: a stopping leader hands over, and leadership goes to a node that can serve.
  */
 export type ProtocolRule = (typeof protocolRules)[number];
 
@@ -90,6 +97,10 @@ export const protocolRules = [
   'spurious-election',
   'spurious-error',
   'stalled',
+  'bounded-resources',
+  'catch-up',
+  'true-status',
+  'handover',
 ] as const;
 
 /** Whether an anomaly of this kind is a violation of a Raft invariant. */

@@ -7,6 +7,7 @@ import { TraceCollector } from '../raft-rules/trace-summary.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { isKnownToPeers } from './identities.ts';
 import { AvailabilityMonitor } from './monitors/availability-monitor.ts';
+import { withOperationChecks } from './monitors/operation-checks.ts';
 import { ProtocolMonitor } from './monitors/protocol-monitor.ts';
 import { allRareStates } from './monitors/rare-states.ts';
 import { raftSettings } from './options.ts';
@@ -16,8 +17,8 @@ import { withStepListener } from './steps.ts';
 /** Creates the monitors of one simulated cluster, and connects each starting node to them. */
 const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation, onStep, cluster) => {
   const monitor = new ProtocolMonitor(onViolation);
-  const { timing } = raftSettings(cluster.options);
-  const availability = new AvailabilityMonitor(timing, cluster, (violation) => monitor.check(violation));
+  const settings = raftSettings(cluster.options);
+  const availability = new AvailabilityMonitor(settings, cluster, (violation) => monitor.check(violation));
 
   return {
     onNodeStart: (node, clock, disk) => {
@@ -26,7 +27,8 @@ const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation
         () => nowMs(clock),
         () => storedLog(disk),
       );
-      return withStepListener(node, availability.observer(node, protocol), onStep);
+      const context = { node, settings, disk, onViolation: monitor.check.bind(monitor) };
+      return withStepListener(node, withOperationChecks(context, availability.observer(node, protocol)), onStep);
     },
     onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
     findLeader: (nodes) => monitor.findLeader(nodes),

@@ -48,6 +48,7 @@ export const raftOptions = {
     values: applications,
   },
   padding: { summary: 'the maximum number of random bytes added to a message', default: '0' },
+  'apply-delay': { summary: 'how long each message blocks the state machine of n1, such as 10ms', default: 'none' },
   bug: {
     summary: 'a planted bug, as with --bug',
     default: 'none',
@@ -57,7 +58,7 @@ export const raftOptions = {
 
 export type RaftSettings = Pick<
   Required<NodeSettings>,
-  'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits'
+  'bug' | 'timing' | 'application' | 'paddingBytes' | 'applyDelayMs' | 'compaction' | 'limits'
 >;
 
 // Built once, because a swarm parses the options many times for each run that it draws.
@@ -85,6 +86,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     },
     application: parse('application', applicationType),
     paddingBytes: parse('padding', paddingType),
+    applyDelayMs: rawValue('apply-delay') === 'none' ? 0 : parse('apply-delay', intervalType),
     // Some entries are kept, so that a follower that is slightly behind can catch up without the
     // snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },
@@ -113,13 +115,16 @@ const minElectionSpreadMs = 5;
  * cluster. Such a run would raise false alarms.
  */
 export function validateRaftOptions(options: SystemOptions, run: RunConditions): void {
-  const { timing, application, bug } = raftSettings(options);
+  const { timing, application, bug, applyDelayMs } = raftSettings(options);
 
   if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
     throw badOption(
       `--bug ${bug} requires snapshots, which application=deliveries does not use`,
       'Omit --option application.',
     );
+  }
+  if (application === 'deliveries' && applyDelayMs > 0) {
+    throw badOption('apply-delay requires a state machine, which application=deliveries lacks', 'Omit one of them.');
   }
   validateTiming(timing);
   validateRunConditions(timing, run);

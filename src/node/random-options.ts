@@ -26,7 +26,7 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
   const { nemeses, operations, bug } = run;
   // Runs with a planted bug use the `memory` application, because the others may not include the
   // buggy code.
-  const application = bug === null ? randomApplication(random.fork('application'), nemeses) : 'memory';
+  const application = bug === null ? randomApplication(random.fork('application'), run) : 'memory';
   const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, nemeses);
   const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, nemeses);
   const limits = formatLimits(randomLimits(random.fork('limits'), run, application, paddingBytes));
@@ -67,7 +67,10 @@ function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo
  * disk, if the run has disk faults or snapshot-triggered faults. Those faults test less in the
  * other applications, which do not notice a faulty disk and take identical snapshots on all nodes.
  */
-function randomApplication(random: Random, nemeses: Nemeses): ApplicationKind {
+function randomApplication(random: Random, { nemeses, options }: SwarmRunInfo): ApplicationKind {
+  if (raftSettings(options).applyDelayMs > 0) {
+    return random.pick(weightedApplications.filter((application) => application !== 'deliveries'));
+  }
   const stressesDisk = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
   return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(weightedApplications);
 }

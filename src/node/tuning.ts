@@ -34,7 +34,7 @@ function hasLeases(options: SystemOptions): boolean {
  * frequent ones, which need fewer operations.
  */
 function simplify(options: SystemOptions): readonly (readonly SystemOptions[])[] {
-  const changed = (['application', 'padding', 'limits'] as const).filter(
+  const changed = (['application', 'padding', 'apply-delay', 'limits'] as const).filter(
     (name) => options[name] !== raftOptions[name].default,
   );
   const defaults = changed.map((name) => [{ [name]: raftOptions[name].default }]);

@@ -58,6 +58,7 @@ describe('--nemesis in a swarm', () => {
         'log-repairs',
         'interrupted-snapshots',
         'long-outage',
+        'slow-catch-up',
         'hard-cases',
         'mixed',
         'calm',

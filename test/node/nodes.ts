@@ -22,6 +22,7 @@ export class Nodes {
       timing,
       application: 'memory' as const,
       paddingBytes: 0,
+      applyDelayMs: 0,
       compaction: null,
       limits: {},
       dataDirectory: 'data',

@@ -243,6 +243,13 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
   padding: nodeOptionCase(`--option padding=100000 ${catchingUp}`, async (outcome, { raft }) =>
     expect(Math.max(...batchSizes(outcome))).toBeLessThan(Math.max(...batchSizes(await raft(catchingUp))) / 2),
   ),
+  'apply-delay': nodeOptionCase('--option apply-delay=20ms --nodes 1', async (outcome, { raft }) => {
+    expect(latencyMs(outcome)).toBeGreaterThan(1.5 * latencyMs(await raft('--nodes 1')));
+    await expectUsageError(
+      raft('--option apply-delay=1ms --option application=deliveries'),
+      'requires a state machine',
+    );
+  }),
   bug: nodeOptionCase(`--option bug=lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
 };
 

@@ -22,6 +22,8 @@ export interface EventLoop {
    * real time, such as on another thread.
    */
   hold(): () => void;
+  /** Keeps the process busy for this long in virtual time, as synchronous work would. */
+  block(durationMs: number): void;
 }
 
 /**

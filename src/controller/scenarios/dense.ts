@@ -3,6 +3,7 @@
 
 import type { Range } from '../../base/duration.ts';
 import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import type { SystemOptions } from '../../system/tuning.ts';
 import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
 import { isReplicated, type Plan, type Scenario, type ScenarioContext, type Turn } from './scenario.ts';
 
@@ -63,13 +64,41 @@ function busyPlan(turn: Turn, fault: NemesisSpec): Plan {
  * The row of a scenario that combines these faults, so that its runs spend their time in one part
  * of the protocol. Each argument lists alternatives, of which a run draws an allowed one.
  */
-export function combining(...choices: readonly (readonly string[])[]): Pick<Scenario, 'applies' | 'isDense' | 'plan'> {
+export function combining(
+  ...choices: readonly (readonly string[])[]
+): Required<Pick<Scenario, 'applies' | 'isDense' | 'plan'>> {
   const allowed = (context: ScenarioContext) =>
     choices.map((texts) => texts.map(parseNemesis).filter(({ name }) => allows(context, name)));
   return {
     isDense: true,
     applies: (context) => isReplicated(context) && allowed(context).every((specs) => specs.length > 0),
     plan: (turn) => densePlan(turn, allowed(turn).map(turn.random.pick)),
+  };
+}
+
+/**
+ * Like `combining`, for a short run under `operations` operations per election timeout, so that
+ * writes never pause for a node that is behind. The system must have the options that it sets.
+ */
+export function underSteadyLoad(
+  operations: number,
+  systemOptions: SystemOptions,
+  faults: readonly string[],
+): Required<Pick<Scenario, 'applies' | 'isDense' | 'systemOptions' | 'plan'>> {
+  const row = combining(faults);
+  return {
+    ...row,
+    applies: (context) => Object.keys(systemOptions).every((name) => name in context.options) && row.applies(context),
+    systemOptions: () => systemOptions,
+    plan: (turn) => {
+      const plan = row.plan(turn);
+      const electionMs = turn.system.tuning?.timing?.(turn.options).electionTimeoutMs[0];
+      if (plan === null || electionMs === undefined) {
+        return null;
+      }
+      const rate = Math.ceil((1000 * operations) / electionMs);
+      return { ...plan, timeLimitMs: 20 * electionMs, rate, concurrency: { perNode: 4 } };
+    },
   };
 }
 

@@ -18,6 +18,7 @@ import {
   longOutage,
   plannedChanges,
   tornWrites,
+  underSteadyLoad,
 } from './dense.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
 import { calm, divergedLogs, heavyLoad, mixed } from './random-faults.ts';
@@ -35,6 +36,16 @@ import {
   stubErrors,
 } from './services.ts';
 import { crashes, fullSpeed, partitions, pauses, standard } from './single-runs.ts';
+
+const slowApplication = underSteadyLoad(
+  30,
+  {
+    'apply-delay': '10ms',
+    'snapshot-every': '25',
+    limits: 'maxUnappliedBytes=2500,maxEntriesPerMessage=3,maxInflightMessages=4,segmentBytes=4000',
+  },
+  ['transfer:hops=1', 'kill:target=leader:signal=term', 'network:target=one:fault=reorder:percent=30'],
+);
 
 export const scenarios: readonly Scenario[] = [
   // Single runs, and series in Docker.
@@ -137,6 +148,28 @@ export const scenarios: readonly Scenario[] = [
       ['membership:target=one:shape=replace', 'membership:target=one:shape=demote', 'membership:shape=churn'],
       ['partition:shape=isolate-one'],
     ),
+  },
+  {
+    name: 'slow-application',
+    summary: 'one node applies more slowly than the others commit, while leaders hand over or messages are late',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 4,
+    ...slowApplication,
+    applies: (context) => slowApplication.applies(context) && context.options['application'] !== 'deliveries',
+  },
+  {
+    name: 'slow-catch-up',
+    summary: 'under steady writes, a snapshot takes longer to send than the leader takes to make the next ones',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 4,
+    ...underSteadyLoad(12, { 'snapshot-every': '4' }, [
+      'partition:shape=isolate-one',
+      'kill:target=one',
+      'membership:target=one:shape=replace',
+      'network:target=one:fault=bandwidth:bandwidth=8',
+    ]),
   },
   {
     name: 'disk-errors',

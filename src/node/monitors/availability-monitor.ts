@@ -20,8 +20,8 @@ import { isUrgent } from '../../raft/transport/transport.ts';
 import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import type { ActiveFaults, MonitorContext } from '../../system/observer.ts';
-import type { NodeObserver, ProtocolObserver } from '../program/node-observer.ts';
-import { type NodeTiming, nodeTimeouts } from '../program/settings.ts';
+import type { CallObserver, ProtocolObserver } from '../program/node-observer.ts';
+import { type NodeSettings, nodeTimeouts, slowNode } from '../program/settings.ts';
 
 /**
  * The error codes on which the Raft library retries a request. A caller sees them only when its
@@ -78,6 +78,7 @@ export class AvailabilityMonitor {
    * fault.
    */
   readonly #healthyFromMs = new Map<string, number>();
+  readonly #lastingFaults: NodeId[] = [];
   /** How long after the end of a fault a node or link counts as healthy. */
   readonly #recoveryMs: number;
   readonly #startupMs: number;
@@ -109,7 +110,7 @@ export class AvailabilityMonitor {
   #lastOverloadMs = Number.NEGATIVE_INFINITY;
   /**
    * When a message was last so large that it needed several round trips, and when a snapshot was
-   * last being sent.
+   * last being sent or restored.
    */
   #lastLargeMessageMs = Number.NEGATIVE_INFINITY;
   #lastSnapshotMs = Number.NEGATIVE_INFINITY;
@@ -128,7 +129,7 @@ export class AvailabilityMonitor {
   readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
 
   constructor(
-    timing: NodeTiming,
+    { timing, applyDelayMs }: Pick<NodeSettings, 'timing' | 'applyDelayMs'>,
     { nowMs, maxLatencyMs }: MonitorContext,
     onViolation: (violation: RuleViolation) => void,
   ) {
@@ -143,6 +144,11 @@ export class AvailabilityMonitor {
     this.#onViolation = onViolation;
     this.#maxElectionTimeoutMs = maxElectionTimeoutMs;
     this.#nowMs = nowMs;
+    if (applyDelayMs > 0) {
+      // A slow application is a fault that never ends.
+      this.#lastingFaults.push(slowNode);
+      this.#healthyFromMs.set(slowNode, Number.POSITIVE_INFINITY);
+    }
 
     // The time to notice a dead connection, wait, and shake hands on a new one.
     this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * sendAndSyncMs;
@@ -158,7 +164,7 @@ export class AvailabilityMonitor {
   }
 
   onFaultsChanged({ nodes, links }: ActiveFaults): void {
-    const active = new Set([...nodes, ...links.map(({ from, to }) => linkKey(from, to))]);
+    const active = new Set([...this.#lastingFaults, ...nodes, ...links.map(({ from, to }) => linkKey(from, to))]);
     const nowMs = this.#nowMs();
     for (const [key, fromMs] of this.#healthyFromMs) {
       if (fromMs === Number.POSITIVE_INFINITY && !active.has(key)) {
@@ -179,7 +185,7 @@ export class AvailabilityMonitor {
   }
 
   /** Adds the availability checks to the observer of a node that is starting. */
-  observer(node: NodeId, protocol: ProtocolObserver): NodeObserver {
+  observer(node: NodeId, protocol: ProtocolObserver): CallObserver {
     return {
       ...protocol,
       onStep: (before, after, events, effects) => {
@@ -204,6 +210,9 @@ export class AvailabilityMonitor {
     const hasInstalledSnapshot = after.logStart.index > before.commitIndex;
     if (hasInstalledSnapshot) {
       this.#lastEventsOf(node).snapshotInstallMs = nowMs;
+    }
+    if (before.applyLag !== null) {
+      this.#lastSnapshotMs = nowMs;
     }
 
     if (events.some((event) => event.type === 'timeout' && event.timer === 'election')) {
@@ -452,6 +461,7 @@ export class AvailabilityMonitor {
     return (
       this.#areTimeoutsLongEnough.elections &&
       this.#isServing(node) &&
+      this.#states.get(node)?.applyLag === null &&
       [...this.#serving.keys()].every((other) => other === node || this.#isLinked(node, other, nowMs))
     );
   }

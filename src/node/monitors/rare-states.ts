@@ -61,6 +61,9 @@ const stepStates = {
     'a leader reaches the uncommitted bytes limit': onLeader(
       ({ uncommittedBytes }, { maxUncommittedBytes }) => uncommittedBytes > maxUncommittedBytes,
     ),
+    'a leader holds back entries for a follower that applies slowly': onLeader(({ progress }) =>
+      progress.some(({ applyLag }) => applyLag?.isFull),
+    ),
     'a follower rejects entries because its log conflicts': ({ before, after }) => {
       const previous = asLeader(before)?.progress;
       const current = asLeader(after)?.progress;
@@ -136,6 +139,7 @@ const otherStates = {
   fullSegment: 'a log segment is full',
   tornWrite: 'a node drops a torn write when it starts',
   afterTornWrite: 'a node that dropped a torn write appends entries and restarts again',
+  logRead: 'a leader reads entries from disk for a follower',
   earlierTerm: 'a re-elected leader receives a response from its earlier term',
 } as const;
 
@@ -197,12 +201,15 @@ export class StateCoverage {
     }
   }
 
-  /** Detects the rejection of an earlier term's request, which has `prevLogIndex` 0. */
+  /** Detects reads of the log, and the rejection of an earlier term's request (`prevLogIndex` 0). */
   onReceive({ role, term }: State, events: readonly Event[]): void {
     if (role.name !== 'leader') {
       return;
     }
     for (const event of events) {
+      if (event.type === 'log-read' && event.slice !== null) {
+        this.#reached.add(otherStates.logRead);
+      }
       if (event.type !== 'receive' || event.message.kind !== 'append-rejected') {
         continue;
       }

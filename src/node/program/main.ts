@@ -24,6 +24,7 @@ async function main(): Promise<void> {
     clock,
     disk,
     network: tcpNetwork(),
+    eventLoop: { block: (durationMs) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, durationMs) },
     server: httpRequestServer(),
     client: httpRequestClient(clock),
     log,

@@ -3,9 +3,21 @@ import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftError } from '../../raft/errors.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
+import type { Raft } from '../../raft/raft.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
-export interface NodeObserver extends ProtocolObserver {
+export interface NodeObserver extends CallObserver {
+  onStarted(raft: Pick<Raft, 'status' | 'metrics'>): void;
+  /** Called before a graceful stop. Returns a callback for when that has succeeded. */
+  onStop(): () => void;
+  /** The state machine has applied the message at this position. */
+  onApplied(position: number): void;
+  /** The library has asked the state machine for a snapshot. */
+  onSnapshot(): void;
+}
+
+/** The `NodeObserver` callbacks used by the checks of the protocol and of availability. */
+export interface CallObserver extends ProtocolObserver {
   /**
    * Called when a client API request starts, such as `POST /write`. Returns a callback for its
    * outcome.
@@ -42,6 +54,7 @@ export function observeStateMachine<Result>(
     try {
       const result = machine.apply(message);
       lastPosition = message.position;
+      observer.onApplied(lastPosition);
       return result;
     } catch (error) {
       observer.onApplyError();
@@ -53,6 +66,7 @@ export function observeStateMachine<Result>(
     return {
       apply,
       snapshot: () => {
+        observer.onSnapshot();
         const bytes = machine.snapshot();
         observer.onPersisted(lastPosition);
         return bytes;
@@ -69,7 +83,10 @@ export function observeStateMachine<Result>(
   lastPosition = typeof stored === 'number' ? stored : stored.position;
   return {
     apply,
-    snapshot: () => notifyWhenConsumed(machine.snapshot(), lastPosition, observer),
+    snapshot: () => {
+      observer.onSnapshot();
+      return notifyWhenConsumed(machine.snapshot(), lastPosition, observer);
+    },
     restoreFrom: async (chunks, position) => {
       await machine.restoreFrom(chunks, position);
       lastPosition = position;

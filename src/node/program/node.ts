@@ -5,9 +5,10 @@
 import { concatBytes } from '../../base/bytes.ts';
 import { type Clock, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
+import type { EventLoop } from '../../base/ports/event-loop.ts';
 import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import type { RaftConfig } from '../../raft/config.ts';
+import type { RaftConfig, StateMachine } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
@@ -20,7 +21,7 @@ import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
 import { type NodeObserver, observeStateMachine } from './node-observer.ts';
 import { NodeState } from './node-state.ts';
-import { clientPort, type NodeSettings, nodeTimeouts, peerPort } from './settings.ts';
+import { clientPort, type NodeSettings, nodeTimeouts, peerPort, slowNode } from './settings.ts';
 import { Tracer, type TraceSink } from './tracer.ts';
 import { planAtomically } from './transaction-plan.ts';
 
@@ -32,6 +33,7 @@ export interface NodeDeps {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
+  readonly eventLoop: Pick<EventLoop, 'block'>;
   /** The random number generator. By default, it is seeded from the settings. */
   readonly random?: Random;
   readonly server: RequestServer;
@@ -64,7 +66,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
     ports.exit(error);
   };
 
-  const machine = bug?.target === 'snapshots' ? bug.plant(state) : state;
+  const machine = withApplyDelay(bug?.target === 'snapshots' ? bug.plant(state) : state, settings, ports);
   const createApplication = applicationFactories[settings.application];
   const application = await createApplication({ settings, ports, state, machine, onFatalError });
 
@@ -84,6 +86,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   };
   const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports, bug));
   await raft.start();
+  observer?.onStarted(raft);
 
   const messages = withPadding(application.started(raft), settings, raft.status().boot);
   const planTransaction = bug?.target === 'transactions' ? bug.plan : planAtomically;
@@ -99,7 +102,9 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   const { self, boot } = raft.status();
   ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}`);
   return async () => {
+    const onStopped = observer?.onStop();
     await raft.stop();
+    onStopped?.();
     await application.stopped();
   };
 }
@@ -112,6 +117,24 @@ function stackFramesOf(error: Error): string {
   const { stack } = error.cause instanceof Error ? error.cause : error;
   const frames = stack?.match(/(\n\s+at .*)+$/);
   return frames ? frames[0] : '';
+}
+
+function withApplyDelay(
+  machine: StateMachine<ChangeResult>,
+  { node, applyDelayMs }: NodeSettings,
+  { eventLoop }: NodeDeps,
+): StateMachine<ChangeResult> {
+  if (applyDelayMs === 0 || node !== slowNode) {
+    return machine;
+  }
+  return {
+    apply: (message) => {
+      eventLoop.block(applyDelayMs);
+      return machine.apply(message);
+    },
+    snapshot: () => machine.snapshot(),
+    restore: (snapshot, position) => machine.restore(snapshot, position),
+  };
 }
 
 /** Pads each message with a random number of bytes. Empty messages stay empty. */

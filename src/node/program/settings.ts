@@ -11,6 +11,9 @@ import type { NodeLimits } from '../../raft/member.ts';
 export const peerPort = 7000;
 export const clientPort = 8000;
 
+/** The node that `applyDelayMs` slows down. */
+export const slowNode = 'n1';
+
 export interface NodeTimeouts {
   /**
    * How long a node works on a client request before failing it, in milliseconds. This is shorter
@@ -90,6 +93,8 @@ export interface NodeSettings {
    * smaller.
    */
   readonly paddingBytes: number;
+  /** How long each message blocks the state machine of `slowNode`, in milliseconds. */
+  readonly applyDelayMs: number;
   /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;
   /** Overrides for the Raft library's default limits, such as the maximum message size. */

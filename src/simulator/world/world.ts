@@ -152,6 +152,7 @@ function memoryHost(
             started.process.exitListeners.push(listener);
           },
           hold: clock.hold,
+          block: (durationMs) => started.process.block(Math.ceil(durationMs * 1e6)),
         },
       };
     },

@@ -1,0 +1,61 @@
+// Connects one incarnation of a node to the monitors of what operators rely on:
+//
+//   ResourceMonitor   whether memory and disk stay within their bounds
+//   CatchUpMonitor    whether a follower needs only one snapshot
+//   StatusMonitor     whether `status` and `metrics` are true
+//   HandoverMonitor   whether leadership goes to a node that can serve, and a stop is complete
+
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { StoredFiles } from '../../system/observer.ts';
+import type { RaftSettings } from '../options.ts';
+import type { CallObserver, NodeObserver } from '../program/node-observer.ts';
+import { CatchUpMonitor } from './catch-up-monitor.ts';
+import { HandoverMonitor } from './handover-monitor.ts';
+import { ResourceMonitor } from './resource-monitor.ts';
+import { StatusMonitor } from './status-monitor.ts';
+
+interface OperationContext {
+  readonly node: string;
+  readonly settings: RaftSettings;
+  readonly disk: StoredFiles;
+  readonly onViolation: (violation: RuleViolation) => void;
+}
+
+/** Adds these checks to the observer of a node that is starting. */
+export function withOperationChecks(
+  { node, settings, disk, onViolation }: OperationContext,
+  inner: CallObserver,
+): NodeObserver {
+  const reporter = (rule: RuleViolation['rule']) => (problem: string) =>
+    onViolation({ rule, nodes: [node], sentence: `${node} ${problem}` });
+  const resources = new ResourceMonitor(settings, disk, reporter('bounded-resources'));
+  const catchUp = new CatchUpMonitor(reporter('catch-up'));
+  const status = new StatusMonitor(reporter('true-status'));
+  const handover = new HandoverMonitor(reporter('handover'));
+
+  return {
+    ...inner,
+    onStep: (before, after, events, effects) => {
+      inner.onStep(before, after, events, effects);
+      const step = { before, after, events, effects };
+      status.stepped(step, resources.unappliedIn(before));
+      resources.stepped(step);
+      catchUp.stepped(step);
+      handover.stepped(step);
+    },
+    onCall: (route) => {
+      const onOutcome = inner.onCall(route);
+      return route === 'POST /transfer' ? handover.trackTransfer(onOutcome) : onOutcome;
+    },
+    onStarted: (raft) => status.onStarted(raft),
+    onStop: () => {
+      handover.onStop();
+      return () => {
+        handover.onStopped();
+        status.onStopped();
+      };
+    },
+    onApplied: (position) => resources.onApplied(position),
+    onSnapshot: () => resources.onSnapshot(),
+  };
+}
