@@ -371,6 +371,7 @@ export class LocalMember {
           trace?.onStep(before, after, events, effects);
           this.#positionCheck?.onStep(after, events, effects, this.#transport?.logId ?? null);
         },
+        onDurable: (write) => trace?.onDurable?.(write),
         onMessage: (event, from, to, message, id) => {
           this.#metrics.onMessage(event);
           trace?.onMessage(event, from, to, message, id);

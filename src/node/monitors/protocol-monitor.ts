@@ -68,6 +68,8 @@ export class ProtocolMonitor {
   readonly #clocks = new Map<NodeId, () => number>();
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
+  /** Each node's last durable write. A busy node acknowledges it before its state shows it. */
+  readonly #durableWrites = new Map<NodeId, number>();
 
   /**
    * The client sessions expected to be open after the log entry at `index` is applied, least
@@ -131,6 +133,7 @@ export class ProtocolMonitor {
           this.#checkRestart(node, before);
           // The vote was just read from disk, so it is already durable.
           this.#voteWrites.delete(node);
+          this.#durableWrites.delete(node);
         }
 
         const step = { before, after, events, effects };
@@ -151,6 +154,7 @@ export class ProtocolMonitor {
         liveness.stepped(step);
         this.coverage.onReceive(after, events);
       },
+      onDurable: (write) => this.#durableWrites.set(node, write),
       onRequest: (message) => this.#callers.onRequest(node, message),
       onNotice: (code) => this.coverage.onNotice(node, code),
       beforeApply: () => this.#callers.beforeApply(node),
@@ -291,7 +295,12 @@ export class ProtocolMonitor {
 
   #hasStoredVote(node: NodeId, { durableWrite }: State): boolean {
     const voteWrite = this.#voteWrites.get(node);
-    return voteWrite === undefined || durableWrite >= voteWrite;
+    return voteWrite === undefined || Math.max(durableWrite, this.#durableWrites.get(node) ?? 0) >= voteWrite;
+  }
+
+  #durableIndexOf(node: NodeId, { durableIndex, unsynced }: State): number {
+    const durableWrite = this.#durableWrites.get(node) ?? 0;
+    return Math.max(durableIndex, unsynced.findLast(({ write }) => write <= durableWrite)?.lastIndex ?? 0);
   }
 
   #nodesWhere(predicate: (state: State, node: NodeId) => boolean): NodeId[] {
@@ -329,7 +338,8 @@ export class ProtocolMonitor {
     if (followerState === undefined || followerState.term > term) {
       return;
     }
-    const progress = { match, stored: Math.max(followerState.durableIndex, followerState.logStart.index), term };
+    const stored = Math.max(this.#durableIndexOf(follower, followerState), followerState.logStart.index);
+    const progress = { match, stored, term };
     this.#history.check(
       checkMatchIndex(leader, new StateLog(leaderState), follower, new StateLog(followerState), progress),
     );
@@ -510,9 +520,9 @@ export class ProtocolMonitor {
     }
 
     const replicas = this.#nodesWhere(
-      (state) =>
+      (state, replica) =>
         commitIndex <= state.logStart.index ||
-        (commitIndex <= state.durableIndex && new StateLog(state).termAt(commitIndex) === entryTerm),
+        (commitIndex <= this.#durableIndexOf(replica, state) && new StateLog(state).termAt(commitIndex) === entryTerm),
     );
     const configurations = [before, after].map(latestConfiguration);
     // A leader that commits a joint configuration switches to the final one in the same step, and

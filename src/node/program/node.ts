@@ -214,6 +214,7 @@ function createDriverTrace(
       observer?.onStep(before, after, events, effects);
       tracer?.onStep(before, after);
     },
+    onDurable: (write) => observer?.onDurable?.(write),
     onMessage: (event, from, to, message, id) => {
       observer?.onMessage(event, from, to, message, id);
       tracer?.onMessage(event, from, to, message, id);

@@ -59,5 +59,7 @@ export interface DriverEvents {
 export interface DriverTrace {
   /** Called after every step of the protocol, before its effects are performed. */
   onStep(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;
+  /** Called when writes are durable, which on a busy node is well before the step that says so. */
+  onDurable?(write: number): void;
   onMessage(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void;
 }

@@ -410,6 +410,7 @@ export class RaftDriver {
   }
 
   #onDurable(write: number): void {
+    this.#events.trace?.onDurable?.(write);
     this.#runGuarded(() => this.#effects.onDurable(write));
     this.#dispatch({ type: 'persisted', write });
   }
