@@ -82,8 +82,8 @@ export const mistakes = [
     name: 'snapshot-ack-off-by-one',
     what: 'a follower acknowledges a snapshot up to the entry before its last',
     file: 'protocol/snapshots',
-    from: 'matchIndex: snapshot.index, round',
-    to: 'matchIndex: snapshot.index - 1, round',
+    from: 'acceptance(context.state, snapshot.index,',
+    to: 'acceptance(context.state, snapshot.index - 1,',
     occurrences: 2,
   },
   {
@@ -418,8 +418,8 @@ export const mistakes = [
     what: 'a snapshot is taken at the commit index while the application is still restoring or applying, so it lacks messages that it claims to cover',
     like: 'etcd-io/etcd#8091',
     file: 'driver/compactor',
-    from: 'snapshotEvery === null || this.#application.paused || this.#snapshots.saving',
-    to: 'snapshotEvery === null || this.#snapshots.saving',
+    from: 'this.#application.enqueue(',
+    to: '((task) => task())(',
   },
   {
     name: 'snapshot-file-not-synced',

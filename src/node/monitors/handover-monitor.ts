@@ -1,3 +1,4 @@
+import { busyEntries } from '../../raft/driver/batch-delay.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
@@ -32,8 +33,7 @@ export class HandoverMonitor {
   onStop(): void {
     if (this.#phase === 'running') {
       this.#phase = 'stopping';
-      this.#owesHandover =
-        this.#operatorTransfers === 0 && this.#state !== null && successorsOf(this.#state).length > 0;
+      this.#owesHandover = this.#operatorTransfers === 0 && this.#state !== null && canHandOverAtOnce(this.#state);
     }
   }
 
@@ -55,7 +55,7 @@ export class HandoverMonitor {
       return;
     }
 
-    this.#owesHandover = successorsOf(after).length > 0;
+    this.#owesHandover = canHandOverAtOnce(after);
     for (const { request } of events.flatMap((event) => (event.type === 'request' ? event.requests : []))) {
       if (request.type === 'transfer-leadership') {
         this.#owesHandover = false;
@@ -87,6 +87,11 @@ export class HandoverMonitor {
       this.#report(`hands over to ${transfer.to}, which has yet to apply ${applyLag.messages} messages`);
     }
   }
+}
+
+/** A busy leader delays requests, so the state in which it chose its successor would be unknown. */
+function canHandOverAtOnce(state: State): boolean {
+  return state.log.last - state.commitIndex < busyEntries && successorsOf(state).length > 0;
 }
 
 function successorsOf(state: State): ReturnType<typeof followersOf> {

@@ -201,7 +201,7 @@ export class StateCoverage {
     }
   }
 
-  /** Detects reads of the log, and the rejection of an earlier term's request (`prevLogIndex` 0). */
+  /** Detects reads of the log, and rejections of an earlier term's request (`prevLogIndex` 0). */
   onReceive({ role, term }: State, events: readonly Event[]): void {
     if (role.name !== 'leader') {
       return;

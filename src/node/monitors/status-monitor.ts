@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import { leaderOf, type State } from '../../raft/protocol/state.ts';
@@ -139,7 +138,7 @@ export class StatusMonitor {
 
   #compare<Fields extends object>(source: string, reported: Fields, expected: Partial<NoInfer<Fields>>): void {
     for (const name of Object.keys(expected) as (keyof Fields & string)[]) {
-      if (!isDeepStrictEqual(reported[name], expected[name])) {
+      if (reported[name] !== expected[name] && JSON.stringify(reported[name]) !== JSON.stringify(expected[name])) {
         this.#report(
           `reports ${source}.${name} as ${JSON.stringify(reported[name])}, although it is ${JSON.stringify(expected[name])}`,
         );

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../base/ports/clock.ts';
 
 /** A leader with this many uncommitted entries is busy. Below that, requests never wait. */
-const busyEntries = 8;
+export const busyEntries = 8;
 const maxDelayMs = 2;
 
 /**

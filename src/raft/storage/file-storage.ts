@@ -5,9 +5,9 @@
 //   durable            how far the log is known to be synced (durable-mark.ts)
 //   snapshot-N.snap    the two newest snapshots, and those being sent (snapshot-files.ts)
 //
-// A segment is deleted only after a snapshot that covers it is durable, and followers can do without
-// it (retained-log.ts). Log writes start at once; all other operations run one at a time, in a
-// `JobQueue`.
+// A segment is deleted only after a snapshot that covers it is durable, and followers can do
+// without it (retained-log.ts). Log writes start at once; all other operations run one at a
+// time, in a `JobQueue`.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, ChaosError, failure, success } from '../../base/errors.ts';
