@@ -45,6 +45,9 @@ import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
  * - `application`: a node only discards messages that its application has saved, and stops if
  *   saving fails.
  * - `stuck-request`: no caller waits for a response that will never arrive.
+ * - `late-request`: a node never sends a request that has already failed or timed out.
+ * - `membership-change`: an acknowledged change has happened, undoes no other by accident, and
+ *   leaves a majority that responds.
  * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is
  *   healthy and connected.
  * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request
@@ -94,6 +97,8 @@ export const protocolRules = [
   'premature-ack',
   'application',
   'stuck-request',
+  'late-request',
+  'membership-change',
   'spurious-election',
   'spurious-error',
   'stalled',

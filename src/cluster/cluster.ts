@@ -214,6 +214,11 @@ export interface DiskFaults {
    * a node is restarted automatically.
    */
   heal(fault: string): Promise<void>;
+  /**
+   * Copies a node's whole disk at one instant. Returns a function that puts the copy back while the
+   * node is dead. Only a simulation has this.
+   */
+  readonly copy?: (node: string) => () => void;
   /** Returns the disk's operation counts, failures and durations so far. */
   counters(node: string): Promise<DiskCounters>;
 }

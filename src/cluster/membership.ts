@@ -25,9 +25,10 @@ const pollIntervalMs = 50;
  */
 export async function changeMembership(
   cluster: Cluster,
-  { voters, learners }: MemberNames,
+  membership: MemberNames,
   timeoutMs: number,
 ): Promise<Outcome<void>> {
+  const { voters } = membership;
   let lastOutcome: Outcome<void> = adminFailure('no leader');
   let attempts = 0;
   await pollUntil(
@@ -35,8 +36,6 @@ export async function changeMembership(
     pollIntervalMs * cluster.timeScale,
     deadlineAfter(cluster.clock, timeoutMs),
     async () => {
-      // Look up the members' addresses on every attempt, because nodes may move between attempts.
-      const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
       // Without `status`, the leader is unknown, so the voters are tried in turn.
       const nextVoter = voters[attempts % voters.length];
       attempts++;
@@ -49,13 +48,17 @@ export async function changeMembership(
         return null;
       }
 
-      lastOutcome = await runAdmin(cluster, viaNode, ({ changeMembers }, node) =>
-        changeMembers?.(node, members, cluster.plan),
-      );
+      lastOutcome = await requestMembership(cluster, viaNode, membership);
       return lastOutcome.ok ? lastOutcome : null;
     },
   );
   return lastOutcome;
+}
+
+/** Asks one node, once, for these members at their current addresses. */
+export function requestMembership(cluster: Cluster, viaNode: string, { voters, learners }: MemberNames): Promise<Outcome<void>> {
+  const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
+  return runAdmin(cluster, viaNode, ({ changeMembers }, node) => changeMembers?.(node, members, cluster.plan));
 }
 
 function adminFailure(message: string): Outcome<void> {

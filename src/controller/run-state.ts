@@ -2,6 +2,7 @@
 // the cluster and the history. Every operation passes through `Run.record`, so each monitor sees
 // the history in the order in which it is written.
 
+import { isCausedByRollback, nodesRolledBackBy } from '../nemesis/faults/rollback.ts';
 import { present } from '../base/assert.ts';
 import type { ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
@@ -49,6 +50,7 @@ export class Run {
   readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
   /** The nodes whose disks a fault has filled up, made fail or corrupted. */
   readonly damagedNodes = new Set<string>();
+  readonly #rolledBackNodes: string[] = [];
   /**
    * The history so far, without times. It is kept only if checkers must measure convergence.
    */
@@ -110,6 +112,10 @@ export class Run {
       return;
     }
 
+    if (isCausedByRollback(operation, this.#rolledBackNodes)) {
+ return;
+}
+    this.#rolledBackNodes.push(...nodesRolledBackBy(operation));
     for (const node of nodesDamagedBy(operation)) {
       this.damagedNodes.add(node);
     }

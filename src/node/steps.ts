@@ -36,7 +36,8 @@ function stepBetween(before: State, after: State): DenseStepKind | null {
     const isFromLeader = after.logStart.index > before.commitIndex;
     return isFromLeader ? 'install' : 'snapshot';
   }
-  if (isChanging(after) && !isChanging(before)) {
+  const entersJoint = isJoint(latestConfiguration(after)) && !isJoint(latestConfiguration(before));
+  if (entersJoint || (isChanging(after) && !isChanging(before))) {
     return 'config-change';
   }
   if (after.role.name !== before.role.name && after.role.name.endsWith('candidate')) {

@@ -1,6 +1,8 @@
 // Builds a node from its parts: storage, transport and driver, on the ports for clock, disk and
 // network. The user's configuration is translated into the settings of each part here.
 
+import type { Membership } from './config.ts';
+import { sortById } from './protocol/configuration.ts';
 import { type Clock, nowMs, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import type { Network } from '../base/ports/network.ts';
@@ -234,6 +236,11 @@ function withConfiguredAddresses(members: Configuration, configured: Configurati
     address: configured.find((member) => member.id === id)?.address ?? address,
     role,
   }));
+}
+
+export function toConfiguration({ voters, learners = {} }: Membership): Configuration {
+  const learnerMembers = toVoters(learners).map((member) => ({ ...member, role: 'learner' as const }));
+  return sortById([...toVoters(voters), ...learnerMembers]);
 }
 
 /** Returns a configuration in which all of the given nodes are voters, sorted by name. */

@@ -132,6 +132,17 @@ export function longOutage(turn: Turn): Plan | null {
   };
 }
 
+/** A rollback is the only fault of its run, because together with another it may lose data. */
+export function oldDirectory(turn: Turn): Plan | null {
+  const { system, options, given, random } = turn;
+  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[0];
+  if (electionMs === undefined || given.timeLimitMs !== undefined) {
+    return null;
+  }
+  const timing = { at: `${random.integer(5, 10) * electionMs}ms`, for: `${random.integer(1, 10) * electionMs}ms` };
+  return { ...densePlan(turn, []), nemeses: [nemesisSpec('disk', { fault: 'rollback', ...timing })] };
+}
+
 function candidates(context: ScenarioContext, kinds: readonly string[]): readonly NemesisSpec[] {
   const allowed = allowedFaults(context).filter((spec) => isSchedulable(spec) && !isLimitedCrash(spec));
   return kinds.flatMap((kind) => allowed.filter(({ name }) => name === kind));

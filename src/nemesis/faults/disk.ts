@@ -1,6 +1,8 @@
 // Disk faults. A faulty disk has an effect only once a node uses it, so the evidence is collected
 // when the fault is healed: from the disk's counters, and from what the node printed.
 
+import { UsageError } from '../../base/errors.ts';
+import { createRollback, followersOf } from './rollback.ts';
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
@@ -12,6 +14,8 @@ import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
+/** Few systems claim to survive a rollback, so it is no default. */
+const allFaultTypes = [...faultTypes, 'rollback'] as const;
 /** How much of a node's output the evidence quotes. */
 const maxOutputChars = 200;
 
@@ -21,26 +25,37 @@ export const disk: NemesisKind = {
   summary: 'makes the disks of some nodes slow, full or faulty, or flips a bit in their logs while they are down',
   options: {
     ...targetOption,
-    fault: `one of ${faultTypes.join(', ')} (default: all, in random order)`,
+    fault: `one of ${allFaultTypes.join(', ')} (default: each except rollback, in random order)`,
     delay: 'mean latency that a slow disk adds to each sync, exponentially distributed (200ms)',
   },
   create: (options, context) => {
     const { random } = context;
-    const cycle = new ShuffledCycle(allowedChoices(options, 'fault', faultTypes), random);
+    const cycle = new ShuffledCycle(allowedChoices(options, 'fault', allFaultTypes, faultTypes), random);
+    if (options.get('fault') === 'rollback' && (options.has('target') || options.has('nodes') || context.nodes.length < 3)) {
+      throw new UsageError('bad-nemesis', 'nemesis disk: fault=rollback chooses one of several followers', {
+        remedy: 'Omit target= and nodes=, and run at least three nodes.',
+      });
+    }
     const targets = new NodeTargets(options, 'disk', context);
     const delayMs = parseDurationMs(options.get('delay') ?? '200ms', 'nemesis option delay');
     return async (cluster, first) => {
       const fault = cycle.next();
+      if (fault === 'rollback') {
+ return { fault, nodes: [random.pick(await followersOf(cluster))] };
+}
       const chosen = await targets.choose(cluster, first);
       const flips = chosen.nodes.map(() => ({ fraction: random.fraction(), bit: random.integer(0, 7) }));
       return { fault, ...chosen, delayMs, flips: fault === 'bitflip' ? flips : undefined };
     };
   },
   needsDiskFaults: true,
-  isInjectable: ({ disks }) => disks !== null,
+  isInjectable: ({ disks }, options) => disks !== null && (options.get('fault') !== 'rollback' || disks.copy !== undefined),
   createFault: (target, cluster) => {
-    const fault = parseChoice(target['fault'], faultTypes, 'fault');
+    const fault = parseChoice(target['fault'], allFaultTypes, 'fault');
     const nodes = targetedNodes(target, cluster);
+    if (fault === 'rollback') {
+ return createRollback(present(nodes[0], 'a rollback has a target'), cluster);
+}
     if (fault !== 'bitflip') {
       return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
     }

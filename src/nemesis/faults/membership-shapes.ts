@@ -7,9 +7,15 @@ import type { MemberNames } from '../../cluster/membership.ts';
  * back while they are still down.
  */
 export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'offline'] as const;
-export type MembershipShape = (typeof membershipShapes)[number];
+/**
+ * With `concurrent`, an operator on every node asks it for changes, without regard for the others.
+ * It is no default, because many systems expect one change at a time, on the leader.
+ */
+export const allMembershipShapes = [...membershipShapes, 'concurrent'] as const;
+export type MembershipShape = (typeof allMembershipShapes)[number];
 
 const churnStages = 5;
+const changesPerOperator = 2;
 
 /** Returns the sequence of memberships to request. Each has at least one voter. */
 export function membershipStages(
@@ -27,6 +33,13 @@ export function membershipStages(
     case 'replace': {
       const others = nodes.filter((node) => !targets.includes(node));
       return [without(nodes, targets), without(nodes, random.shuffle(others).slice(0, targets.length))];
+    }
+    case 'concurrent': {
+      // The operators have few memberships in mind, so they repeat and undo each other's changes.
+      const first = without(nodes, targets);
+      const choices = [first, without(nodes, []), without(nodes, [random.pick(nodes)]), randomMembership(nodes, random)];
+      const others = Array.from({ length: changesPerOperator * nodes.length - 1 }, () => random.pick(choices));
+      return random.shuffle([first, ...others]);
     }
     case 'churn':
       return Array.from({ length: churnStages }, () => randomMembership(nodes, random));

@@ -9,12 +9,13 @@ import {
   isMajority,
   type MemberNames,
   membersReporting,
+  requestMembership,
   restoreMembership,
 } from '../../cluster/membership.ts';
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { isNodeList, leavesQuorum, NodeTargets, nodesOption, type Target, unknownNodesError } from '../targets.ts';
-import { describeMembership, membershipShapes, membershipStages, nonVoters } from './membership-shapes.ts';
+import { allMembershipShapes, describeMembership, membershipShapes, membershipStages, nonVoters } from './membership-shapes.ts';
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
 
@@ -46,11 +47,11 @@ export const membership: NemesisKind = {
   options: {
     target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,
     ...nodesOption,
-    shape: `one of ${membershipShapes.join(', ')} (default: all, in random order)`,
+    shape: `one of ${allMembershipShapes.join(', ')} (default: each except concurrent, in random order)`,
   },
   create: (options, context) => {
     const { random } = context;
-    const shapes = new ShuffledCycle(allowedChoices(options, 'shape', membershipShapes), random);
+    const shapes = new ShuffledCycle(allowedChoices(options, 'shape', allMembershipShapes, membershipShapes), random);
     const chooser = new NodeTargets(options, 'membership', context, targets);
     return async (cluster, first) => {
       const shape = shapes.next();
@@ -105,7 +106,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
     isMajority(confirmedBy, stage) && !preexisting.includes(stage);
 
   return {
-    description: `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join('; then ')}`,
+    description: `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join(shape === 'concurrent' ? '; ' : '; then ')}`,
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,
 
@@ -116,15 +117,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
         }
       }
 
-      const confirmations: Confirmation[] = [];
-      for (const stage of stages) {
-        const changed = await changeMembership(cluster, stage, changeTimeoutMs * cluster.timeScale);
-        // A request that timed out may still be on its way. It gets the same time to take effect,
-        // or it could undo the heal, and the removed node would be blamed for lagging.
-        const confirmedBy = await awaitMembership(cluster, stage, confirmTimeoutMs * cluster.timeScale);
-        confirmations.push({ stage, confirmedBy, error: changed.ok ? undefined : changed.error.message });
-      }
-
+      const confirmations = await (shape === 'concurrent' ? changeConcurrently : changeInTurn)(cluster, stages);
       await Promise.all(offline.map((node) => cluster.kill(node)));
       return {
         evidence: confirmations.map((confirmation) => describeConfirmation(nodes, confirmation)),
@@ -151,6 +144,34 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
       };
     },
   };
+}
+
+async function changeInTurn(cluster: Cluster, stages: readonly MemberNames[]): Promise<Confirmation[]> {
+  const confirmations: Confirmation[] = [];
+  for (const stage of stages) {
+    const changed = await changeMembership(cluster, stage, changeTimeoutMs * cluster.timeScale);
+    // A request that timed out may still be on its way. It gets the same time to take effect,
+    // or it could undo the heal, and the removed node would be blamed for lagging.
+    const confirmedBy = await awaitMembership(cluster, stage, confirmTimeoutMs * cluster.timeScale);
+    confirmations.push({ stage, confirmedBy, error: changed.ok ? undefined : changed.error.message });
+  }
+  return confirmations;
+}
+
+/** Deals the stages out to the nodes, and asks each for its own, whatever state it is in. */
+async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames[]): Promise<Confirmation[]> {
+  const nodes = servingNodes(cluster);
+  const confirmations: Confirmation[] = [];
+  await Promise.all(
+    nodes.map(async (node, nodeIndex) => {
+      for (const stage of stages.filter((_, index) => index % nodes.length === nodeIndex)) {
+        const changed = await requestMembership(cluster, node, stage);
+        const confirmedBy = await membersReporting(cluster, stage);
+        confirmations.push({ stage, confirmedBy, error: changed.ok ? undefined : changed.error.message });
+      }
+    }),
+  );
+  return confirmations;
 }
 
 function describeConfirmation(nodes: readonly string[], { stage, confirmedBy, error }: Confirmation): string {

@@ -5,6 +5,7 @@
 //   StepMonitor       whether one node handles an event correctly
 //   LivenessMonitor   whether one node makes the progress that it could
 //   CallerMonitor     whether callers are told the truth
+//   MembershipMonitor, LateRequestMonitor   whether only that happens which callers still want
 //   StateCoverage     which rare states the run has reached
 //
 // `ProtocolHistory` remembers the facts on which all nodes must agree, such as the leader of each
@@ -12,6 +13,8 @@
 //
 // States are immutable, so comparing references shows which parts a step has changed.
 
+import { LateRequestMonitor } from './late-request-monitor.ts';
+import { MembershipMonitor } from './membership-monitor.ts';
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
@@ -58,6 +61,7 @@ export class ProtocolMonitor {
   readonly coverage = new StateCoverage();
   readonly #history: ProtocolHistory<Entry>;
   readonly #callers: CallerMonitor;
+  readonly #membership = new MembershipMonitor((violation) => this.check(violation));
   /** The latest state of each node. A node that is down keeps its last state. */
   readonly #states = new Map<NodeId, State>();
   /**
@@ -121,6 +125,7 @@ export class ProtocolMonitor {
   observer(node: NodeId, nowMs: () => number, storedLog: () => LogView | null = () => null): ProtocolObserver {
     const steps = new StepMonitor(node, nowMs(), (violation) => this.#history.check(violation), storedLog);
     const liveness = new LivenessMonitor(node, (violation) => this.#history.check(violation));
+    const lateRequests = new LateRequestMonitor(node, nowMs, (violation) => this.check(violation));
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
@@ -152,10 +157,14 @@ export class ProtocolMonitor {
         steps.stepped(step);
         this.#callers.stepped(node, step);
         liveness.stepped(step);
+        lateRequests.stepped(step);
+        this.#membership.stepped(node, step);
         this.coverage.onReceive(after, events);
       },
       onDurable: (write) => this.#durableWrites.set(node, write),
       onRequest: (message) => this.#callers.onRequest(node, message),
+      onMembershipCall: (call) => this.#membership.onCall(node, call),
+      onWrite: (parts) => lateRequests.onWrite(parts),
       onNotice: (code) => this.coverage.onNotice(node, code),
       beforeApply: () => this.#callers.beforeApply(node),
       onApplyError: () => this.#callers.onApplyError(node),

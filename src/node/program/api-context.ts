@@ -1,3 +1,4 @@
+import type { NodeObserver } from './node-observer.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { RaftError } from '../../raft/errors.ts';
@@ -11,6 +12,7 @@ import type { TransactionPlanner } from './transaction-plan.ts';
 export interface ApiContext {
   readonly clock: Clock;
   readonly adminTimeoutMs: number;
+  readonly onMembershipCall?: NodeObserver['onMembershipCall'] | undefined;
   readonly raft: Raft<ChangeResult>;
   readonly messages: StateAccess;
   readonly state: NodeState;

@@ -4,7 +4,7 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
-import type { Membership } from '../../raft/config.ts';
+import { changeMembers } from './members.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { RaftStatus } from '../../raft/status.ts';
 import {
@@ -122,13 +122,6 @@ const status: Route = async ({ raft, state, clock }) => {
     nowNs: clock.nowNs(),
     wallMs: clock.wallMs(),
   } satisfies StatusResponse);
-};
-
-/** `POST /members` responds once the membership change is complete. */
-const changeMembers: Route = async ({ raft, adminTimeoutMs }, { body }) => {
-  const members = (body ?? {}) as Membership;
-  await raft.changeMembership(members, adminTimeoutMs);
-  return okResponse(members);
 };
 
 /** `POST /transfer` responds once this node is following the new leader. */

@@ -1,3 +1,5 @@
+import type { Network } from '../../base/ports/network.ts';
+import type { MembershipCall } from './members.ts';
 import type { AnyStateMachine } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftError } from '../../raft/errors.ts';
@@ -30,6 +32,10 @@ export interface CallObserver extends ProtocolObserver {
  */
 export interface ProtocolObserver extends DriverTrace {
   onNotice(code: NoticeCode): void;
+  /** Returns a callback for the call's outcome, which is named as in a history. */
+  readonly onMembershipCall: (call: MembershipCall) => (outcome: 'ok' | 'fail' | 'info') => void;
+  /** The node writes these frames, or fragments of frames, to a peer. */
+  onWrite(parts: readonly Uint8Array[]): void;
   readonly onRequest: NonNullable<RaftPorts['onRequest']>;
   /** The state machine is about to apply a message. */
   beforeApply(): void;
@@ -40,6 +46,22 @@ export interface ProtocolObserver extends DriverTrace {
    * its own database.
    */
   onPersisted(position: number): void;
+}
+
+/** Wraps `network` so that `observer` sees the writes to outbound connections. */
+export function observeNetwork(network: Network, observer: NodeObserver): Network {
+  return {
+    listen: (address, accept, done) => network.listen(address, accept, done),
+    connect: (address, events) => {
+      const connection = network.connect(address, events);
+      const write = connection.write.bind(connection);
+      connection.write = (...parts) => {
+        observer.onWrite(parts);
+        write(...parts);
+      };
+      return connection;
+    },
+  };
 }
 
 /** Wraps `machine` so that every call from the Raft library is reported to `observer`. */

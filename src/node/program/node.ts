@@ -19,7 +19,7 @@ import { applicationFactories, randomBytesUpTo, type StateAccess } from './appli
 import { type PlantedBug, plantedBug } from './bugs.ts';
 import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
-import { type NodeObserver, observeStateMachine } from './node-observer.ts';
+import { type NodeObserver, observeNetwork, observeStateMachine } from './node-observer.ts';
 import { NodeState } from './node-state.ts';
 import { clientPort, type NodeSettings, nodeTimeouts, peerPort, slowNode } from './settings.ts';
 import { Tracer, type TraceSink } from './tracer.ts';
@@ -93,7 +93,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   const execute = bug?.target === 'procedures' ? bug.executeProcedure : executeProcedure;
   const adminTimeoutMs = nodeTimeouts(settings.timing).adminMs;
   const api = clientApi(
-    { clock, adminTimeoutMs, raft, messages, state, planTransaction, executeProcedure: execute },
+    { clock, adminTimeoutMs, onMembershipCall: observer?.onMembershipCall, raft, messages, state, planTransaction, executeProcedure: execute },
     onFatalError,
     observer,
   );
@@ -179,7 +179,7 @@ function raftPorts(settings: NodeSettings, ports: NodeDeps, bug: PlantedBug | nu
   return {
     clock,
     disk,
-    network,
+    network: observer === null ? network : observeNetwork(network, observer),
     random,
     limits: settings.limits,
     step: plantedStep(bug, clock),

@@ -75,6 +75,8 @@ export interface MemoryDisk {
    * The sorted names in a directory as a process sees them; empty if there is no such directory.
    */
   names(directory: string): readonly string[];
+  /** Copies all files as a process sees them. Returns a function that durably puts them back. */
+  copy(): () => void;
   counters(): DiskCounters;
   /** Whether the error was caused by a fault injected into this disk. */
   isInjectedError(error: Error): boolean;
@@ -150,6 +152,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       const inode = find(root, splitPath(path));
       return inode instanceof StoredDirectory ? inode.list() : [];
     },
+    copy: () => {
+ const image = root.toImage();
+ return () => root.restore(image);
+},
     counters: () => ({ ...scheduler.counters, ...damage, refused: { ...scheduler.errorCounts } }),
     isWaitingForSlowCall: () => scheduler.isWaitingForSlowCall(),
     isInjectedError: (error) => scheduler.isInjectedError(error),

@@ -67,6 +67,14 @@ export class StoredFile {
     return this.#cached.content(start, end);
   }
 
+  toImage(): FileImage {
+    if (this.#image !== null) {
+      return this.#image;
+    }
+    const bytes = this.content();
+    return { kind: 'file', size: () => bytes.length, read: () => bytes };
+  }
+
   applyChange(change: FileChange): void {
     this.#loadImage();
     this.#isUnmodified = false;
@@ -319,6 +327,20 @@ export class StoredDirectory {
   get(name: string): Inode | undefined {
     this.#loadImage();
     return this.#entries.get(name);
+  }
+
+  toImage(): DirectoryImage {
+    const children = [...this.#entries].map(([name, inode]): [string, DiskImage] => [name, inode.toImage()]);
+    return this.#image ?? { kind: 'directory', list: () => children };
+  }
+
+  /** Durably replaces everything in this directory. */
+  restore(image: DirectoryImage): void {
+    this.markSynced(this.changeCount);
+    this.#entries.clear();
+    this.#durable.clear();
+    this.#image = image;
+    this.#loadImage();
   }
 
   /** Adds an entry to the directory's initial contents. */

@@ -1,0 +1,130 @@
+// Checks what the library promises about membership changes:
+//
+// - A call resolves only if the cluster has had what it asked for, at some time during the call.
+// - A leader begins only changes that a caller wants, given the members at that time. A call that
+//   has ended wants nothing more once it has definitely failed, or a later call has succeeded.
+// - A leader hands the decisions only to voters of which a majority responds. The built-in node
+//   never forces a change.
+
+import { getOrCreate } from '../../base/multimap.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
+import { finalConfiguration, isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
+import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
+import type { State } from '../../raft/protocol/state.ts';
+import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import { differingMembers, type MembershipCall } from '../program/members.ts';
+import type { ProtocolObserver } from '../program/node-observer.ts';
+
+interface TrackedCall extends MembershipCall {
+  wasFulfilled: boolean;
+  hasEnded: boolean;
+}
+
+export class MembershipMonitor {
+  readonly #onViolation: (violation: RuleViolation) => void;
+  /** The calls that may still take effect. */
+  readonly #calls = new Set<TrackedCall>();
+  /** For each leader, the nodes that it has heard since it began its latest change. */
+  readonly #responders = new Map<NodeId, Set<NodeId>>();
+  /** The highest commit index of any node, and the members at that index. */
+  #commitIndex = -1;
+  #members: Configuration = [];
+
+  constructor(onViolation: (violation: RuleViolation) => void) {
+    this.#onViolation = onViolation;
+  }
+
+  onCall(node: NodeId, request: MembershipCall): ReturnType<ProtocolObserver['onMembershipCall']> {
+    const earlierCalls = [...this.#calls].filter(({ hasEnded }) => hasEnded);
+    const call = { ...request, wasFulfilled: fulfills(this.#members, request), hasEnded: false };
+    this.#calls.add(call);
+
+    return (outcome) => {
+      call.hasEnded = true;
+      if (outcome === 'fail') {
+        this.#calls.delete(call);
+      }
+      if (outcome !== 'ok') {
+        return;
+      }
+      for (const earlier of earlierCalls) {
+        this.#calls.delete(earlier);
+      }
+      if (!call.wasFulfilled) {
+        this.#report(node, `acknowledges a change to ${format(call.target)}, but the members are ${format(this.#members)}`);
+      }
+    };
+  }
+
+  stepped(node: NodeId, step: ObservedStep): void {
+    const { before, after } = step;
+    if (after.commitIndex > this.#commitIndex) {
+      this.#commitIndex = after.commitIndex;
+      this.#members = after.configurations[0]!.configuration;
+      for (const call of this.#calls) {
+        call.wasFulfilled ||= fulfills(this.#members, call);
+      }
+    }
+
+    const target = targetOf(after);
+    if (target === undefined) {
+      return;
+    }
+    if (target !== targetOf(before)) {
+      this.#responders.delete(node);
+      this.#checkWanted(node, after, target);
+    }
+    this.#checkLiveMajority(node, step);
+  }
+
+  #checkWanted(node: NodeId, { commitIndex, configurations }: State, target: Configuration): void {
+    // A leader that is behind another has been deposed, so its change will come to nothing.
+    const current = configurations[0]!.configuration;
+    if (commitIndex === this.#commitIndex && ![...this.#calls].some((call) => wants(call, current, target))) {
+      this.#report(node, `begins to change the members from ${format(current)} to ${format(target)}, which no caller wants`);
+    }
+  }
+
+  #checkLiveMajority(node: NodeId, { before, after, events }: ObservedStep): void {
+    const responders = getOrCreate(this.#responders, node, () => new Set([node]));
+    for (const event of events) {
+      if (event.type === 'receive') {
+        responders.add(event.from);
+      }
+    }
+
+    const latest = latestConfiguration(after);
+    if (latest === latestConfiguration(before) || !isJoint(latest)) {
+      return;
+    }
+    const target = finalConfiguration(latest);
+    if (!hasMajority(target, responders)) {
+      this.#report(node, `changes the members to ${format(target)} without hearing from a majority of those voters`);
+    }
+  }
+
+  #report(node: NodeId, problem: string): void {
+    this.#onViolation({ rule: 'membership-change', nodes: [node], sentence: `${node} ${problem}` });
+  }
+}
+
+function targetOf({ role }: State): Configuration | undefined {
+  return role.name === 'leader' ? role.change?.target : undefined;
+}
+
+function fulfills(members: Configuration, { target, member }: MembershipCall): boolean {
+  const differing = differingMembers(members, target);
+  return member === null ? differing.length === 0 : !differing.includes(member);
+}
+
+/** Whether a change from `current` to `target` fulfills a call, and undoes nobody else's. */
+function wants(call: MembershipCall, current: Configuration, target: Configuration): boolean {
+  const changed = differingMembers(current, target);
+  const intended = differingMembers(call.seen, call.target);
+  return fulfills(target, call) && changed.every((id) => intended.includes(id));
+}
+
+function format(members: Configuration): string {
+  return members.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)).join(' ');
+}
