@@ -474,8 +474,66 @@ export const mistakes = [
     what: 'a node that missed a membership change rejects the added members, even if one of them is the leader or needs its vote',
     like: 'baidu/braft#209',
     file: 'transport/roster',
-    from: 'configurationIndex > (this.#configurationIndex ?? 0)',
-    to: '(configurationIndex > 0 && this.#configurationIndex === null)',
+    from: '|| isNewer;',
+    to: '|| (isNewer && this.#configurationIndex === null);',
+  },
+  {
+    name: 'rightful-leader-rejected',
+    what: 'a node with an uncommitted configuration rejects a leader that was added at a lower index in a later term',
+    file: 'transport/roster',
+    from: 'configurationTerm === this.#configurationTerm',
+    to: 'true',
+  },
+  {
+    name: 'change-resolves-early',
+    what: 'a node that catches up takes an old configuration in the log for the change that it has asked for',
+    file: 'requests/membership',
+    from: 'await member.read(remainingMs()).catch(',
+    to: `const isShown = () => {
+          try {
+            const [{ configuration }, next] = state().configurations;
+            return next === undefined && sameConfiguration(plan(configuration), configuration);
+          } catch { return false; }
+        };
+        const read = member.read(remainingMs());
+        let isReading = !isShown();
+        read.catch(() => {}).then(() => { isReading = false; });
+        while (isReading) {
+          if (isShown()) return;
+          await sleep(clock, 0.5);
+        }
+        await read.catch(`,
+  },
+  {
+    name: 'change-without-precondition',
+    what: 'a membership change that was derived from outdated members undoes another',
+    like: 'databendlabs/openraft#2008',
+    file: 'requests/membership',
+    from: '!accepted.some((members) => sameConfiguration(members, current))',
+    to: 'false',
+  },
+  {
+    name: 'failed-request-sent-later',
+    what: 'a request that has timed out stays in the send queue, and is sent when the link heals',
+    like: 'atomix/copycat#177',
+    file: 'driver/driver',
+    from: 'this.#throttle.isInFlight(requestId)',
+    to: 'true',
+  },
+  {
+    name: 'removes-live-majority',
+    what: 'a leader changes to voters of which no majority responds',
+    like: 'etcd-io/etcd#6156',
+    file: 'protocol/membership',
+    from: 'progressOf(state, id).round >= round',
+    to: 'true',
+  },
+  {
+    name: 'rollback-undetected',
+    what: 'a leader takes the rejections of a follower that has gone back in time for late messages',
+    file: 'protocol/rollback',
+    from: 'rejection.hintIndex >= match ||',
+    to: 'true ||',
   },
   {
     name: 'session-acknowledges-open-messages',

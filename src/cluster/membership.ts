@@ -56,7 +56,11 @@ export async function changeMembership(
 }
 
 /** Asks one node, once, for these members at their current addresses. */
-export function requestMembership(cluster: Cluster, viaNode: string, { voters, learners }: MemberNames): Promise<Outcome<void>> {
+export function requestMembership(
+  cluster: Cluster,
+  viaNode: string,
+  { voters, learners }: MemberNames,
+): Promise<Outcome<void>> {
   const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
   return runAdmin(cluster, viaNode, ({ changeMembers }, node) => changeMembers?.(node, members, cluster.plan));
 }

@@ -2,7 +2,6 @@
 // the cluster and the history. Every operation passes through `Run.record`, so each monitor sees
 // the history in the order in which it is written.
 
-import { isCausedByRollback, nodesRolledBackBy } from '../nemesis/faults/rollback.ts';
 import { present } from '../base/assert.ts';
 import type { ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
@@ -10,6 +9,7 @@ import { type SeekableRandom, seekableRandom } from '../base/random.ts';
 import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
+import { isCausedByRollback, nodesRolledBackBy } from '../nemesis/faults/rollback.ts';
 import { StepFeed } from '../nemesis/steps.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -113,8 +113,8 @@ export class Run {
     }
 
     if (isCausedByRollback(operation, this.#rolledBackNodes)) {
- return;
-}
+      return;
+    }
     this.#rolledBackNodes.push(...nodesRolledBackBy(operation));
     for (const node of nodesDamagedBy(operation)) {
       this.damagedNodes.add(node);

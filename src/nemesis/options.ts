@@ -18,7 +18,12 @@ export function parseChoice<T extends string>(name: unknown, choices: readonly T
  * Returns the values that a nemesis may use for an option: the value the user specified, or
  * `defaults` if the option is unset. Throws a UsageError for an unknown value.
  */
-export function allowedChoices<T extends string>(options: NemesisOptions, option: string, choices: readonly T[], defaults = choices) {
+export function allowedChoices<T extends string>(
+  options: NemesisOptions,
+  option: string,
+  choices: readonly T[],
+  defaults = choices,
+) {
   const value = options.get(option);
   return value === undefined ? defaults : [parseChoice(value, choices, option)];
 }

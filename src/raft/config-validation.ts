@@ -8,6 +8,7 @@
 import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { isNumber } from '../base/value-checks.ts';
+import type { ChangeOptions } from './config.ts';
 import {
   type AnyStateMachine,
   type Compaction,
@@ -18,7 +19,7 @@ import {
 } from './config.ts';
 import { defaultTiming, type Timing } from './driver/timers.ts';
 import { RaftError } from './errors.ts';
-import type { NodeId, SessionStamp } from './protocol/messages.ts';
+import type { Configuration, Member, NodeId, SessionStamp } from './protocol/messages.ts';
 
 const configKeys = [
   'peers',
@@ -142,6 +143,27 @@ export function checkMembership<T extends Membership>(members: T): T {
   const { voters, learners = {} } = members;
   checkMembers({ voters, learners });
   return members;
+}
+
+/** `otherKeys` are the options that only this kind of change has. */
+export function checkChangeOptions(options: ChangeOptions, ...otherKeys: readonly string[]): void {
+  checkKeys('the options argument of a membership change', options, [...otherKeys, 'timeoutMs', 'force']);
+  const { timeoutMs, force = false } = options;
+  if (timeoutMs !== undefined) {
+    checkTimeout('timeoutMs', timeoutMs);
+  }
+  check(typeof force === 'boolean', 'force', force, 'Pass a boolean, or omit it.');
+}
+
+export function checkNewMember({ id, address, role }: Member): void {
+  checkName('id', id);
+  parseAddressOption('address', address);
+  check(role === 'voter' || role === 'learner', 'role', role, "Pass 'voter' or 'learner'.");
+}
+
+export function checkExpectedMembers(expected: Configuration): void {
+  const isValid = Array.isArray(expected) && expected.every((member) => typeof member?.id === 'string');
+  check(isValid, 'expected', expected, 'Pass the `status().members` from which you derived the new members.');
 }
 
 export function checkStopOptions(options: StopOptions): StopOptions {

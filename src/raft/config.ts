@@ -39,7 +39,7 @@ export interface RaftConfig<Result = unknown> {
    */
   readonly clientAddress?: string;
   /**
-   * Whether this node is joining an existing cluster. To add it, call `changeMembership` on one of
+   * Whether this node is joining an existing cluster. To add it, call `addMember` on one of
    * the cluster's nodes.
    */
   readonly join?: boolean;
@@ -146,6 +146,17 @@ export interface LeaderChange {
 export interface Membership {
   readonly voters: Readonly<Record<NodeId, string>>;
   readonly learners?: Readonly<Record<NodeId, string>>;
+}
+
+/** The options of all membership changes. */
+export interface ChangeOptions {
+  /** Defaults to `requestTimeoutMs`. It includes the time that a new voter needs to catch up. */
+  readonly timeoutMs?: number;
+  /**
+   * Whether to go ahead even if no majority of the future voters responds. The cluster is then
+   * unavailable until one does. Defaults to false.
+   */
+  readonly force?: boolean;
 }
 
 export interface StopOptions {

@@ -73,7 +73,7 @@ export type ExclusionReason = 'removed' | 'stale-directory';
 export function exclusionError(exclusion: ExclusionReason, definite: boolean): RaftError {
   if (exclusion === 'removed') {
     return new RaftError('removed', 'this node was removed from the cluster', definite, {
-      remedy: 'Send requests to another node. Stop this one, or add it again with `changeMembership`.',
+      remedy: 'Send requests to another node. Stop this one, or add it again with `addMember`.',
     });
   }
   const message = "this node's data directory is a copy or an old backup: a peer has seen a newer incarnation";
@@ -97,14 +97,16 @@ const replyMessages: Record<RequestErrorCode, string> = {
   'not-leader': 'the node that received the request is no longer the leader',
   'leadership-lost': 'leadership was lost before the request was committed; it may still commit',
   overloaded: 'too many pending requests; retry later',
-  'change-replaced':
-    'another membership change replaced this one while new members were catching up; the voters have not changed',
+  'change-replaced': 'another membership change removed a member before this one could make it a voter',
   transferring: 'a leadership transfer is in progress; retry shortly',
   'transfer-failed': 'the transfer target is silent, or did not catch up and become leader within an election timeout',
   'not-a-voter': 'only a voter can become leader',
   'change-in-progress': 'another membership change is in progress; retry later',
   'leader-too-new': 'the new leader has not committed an entry in its term yet; retry shortly',
   'bad-membership': 'member names must be unique, and at least one member must be a voter',
+  'membership-changed': 'the members are no longer the expected ones',
+  'no-live-majority':
+    'a majority of the future voters does not respond, so the change would stop the cluster; the voters have not changed',
   'not-caught-up':
     'a new member did not catch up (see its `onNotice` output); it remains a learner, and the voters have not changed',
   'session-expired': 'the session was evicted; it is unknown whether the message was delivered',

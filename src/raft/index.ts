@@ -26,6 +26,7 @@ export { tlsNetwork } from '../base/real/tls-network.ts';
 export type { Incarnation, KnownCluster, KnownPeer } from './codec/directories.ts';
 export type {
   AnyStateMachine,
+  ChangeOptions,
   Compaction,
   LeaderChange,
   Membership,

@@ -12,7 +12,7 @@ import { formatAddress } from '../base/ports/network.ts';
 import { timeScaleOf } from '../base/time-scale.ts';
 import { wrapCallbacks } from './callbacks.ts';
 import { Certificates } from './certificates.ts';
-import type { LeaderChange, RaftConfig, StopOptions } from './config.ts';
+import type { ChangeOptions, LeaderChange, RaftConfig, StopOptions } from './config.ts';
 import { loadTls, type ResolvedRaftConfig } from './config-validation.ts';
 import { withDescriptorRetry } from './driver/descriptor-retry.ts';
 import { DiskWatchdog } from './driver/disk-watchdog.ts';
@@ -28,9 +28,11 @@ import { assembleMember, configuredMembers, describePeersMismatch, type RaftPort
 import { MetricsCollector, type RaftMetrics } from './metrics.ts';
 import { latestConfiguration } from './protocol/configuration.ts';
 import type { Configuration, Request } from './protocol/messages.ts';
+import { detectedRollbacks } from './protocol/rollback.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 import { backUpState, type Recovery } from './recovery.ts';
 import { type ClusterCondition, leaderCondition } from './requests/goals.ts';
+import { changeMembers, type MembershipPlan } from './requests/membership.ts';
 import { RequestRunner } from './requests/requests.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
@@ -211,6 +213,14 @@ export class LocalMember {
     });
   }
 
+  async changeMembers(plan: MembershipPlan, options: ChangeOptions): Promise<void> {
+    const { timing, requestTimeoutMs } = this.#settings;
+    const { timeoutMs = requestTimeoutMs, force = false } = options;
+    const timeScale = timeScaleOf(timing.electionTimeoutMs[0]);
+    const deps = { clock: this.#ports.clock, timeScale, member: this, state: () => this.#state() };
+    await changeMembers(deps, plan, { timeoutMs, force });
+  }
+
   /** Requests a leadership transfer or a membership change, and waits until `condition` holds. */
   async changeCluster(request: Request, condition: ClusterCondition, timeoutMs: number): Promise<void> {
     // This throws if the node no longer accepts requests.
@@ -385,6 +395,11 @@ export class LocalMember {
       this.#application.deliveries.dropUpTo(after.logStart.index);
     }
     this.#metrics.onStep(before, after);
+    for (const id of detectedRollbacks(before, after)) {
+      const problem = `${id} has lost entries that it had acknowledged, and must catch up again`;
+      const remedy = 'Find out whether its disk or machine was restored from a snapshot, or loses synced data';
+      this.#callbacks.onNotice(`${problem}. ${remedy}`, 'member-rolled-back', 1);
+    }
 
     // A message from a leader proves that this node is a member.
     if (after.lastContactMs !== null && after.lastContactMs !== before.lastContactMs) {

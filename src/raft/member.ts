@@ -1,18 +1,18 @@
 // Builds a node from its parts: storage, transport and driver, on the ports for clock, disk and
 // network. The user's configuration is translated into the settings of each part here.
 
-import type { Membership } from './config.ts';
-import { sortById } from './protocol/configuration.ts';
 import { type Clock, nowMs, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import type { Network } from '../base/ports/network.ts';
 import { type Random, seededRandom } from '../base/random.ts';
+import type { Membership } from './config.ts';
 import { defaultCompaction } from './config.ts';
 import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { Application } from './driver/application-queue.ts';
 import { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
 import { defaultTiming } from './driver/timers.ts';
+import { sortById } from './protocol/configuration.ts';
 import type { Step } from './protocol/events.ts';
 import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import type { ProtocolConfig } from './protocol/state.ts';
@@ -270,8 +270,8 @@ export function describePeersMismatch(
   const setting = configured.length === 0 ? '`join` is set' : `\`peers\` lists ${formatMembers(configured)}`;
   const members =
     current.length === 0
-      ? 'this node was first started to join a cluster, and waits until `changeMembership` adds it'
-      : `the stored members are ${formatMembers(current)}, and only \`changeMembership\` changes them`;
+      ? 'this node was first started to join a cluster, and waits until `addMember` adds it'
+      : `the stored members are ${formatMembers(current)}, and only calls such as \`addMember\` change them`;
   return `${setting}, which only applies to the first start: ${members}`;
 }
 

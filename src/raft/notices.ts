@@ -28,6 +28,8 @@ export type NoticeCode =
    * node, which another member remembers.
    */
   | 'stale-directory'
+  /** This leader has found that a follower lacks entries which it had acknowledged. */
+  | 'member-rolled-back'
   /** A delayed connection arrived from a peer's previous process, which has since exited. */
   | 'stale-incarnation'
   /** A peer has another `secret`, or its certificate was rejected or belongs to another node. */

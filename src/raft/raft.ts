@@ -12,11 +12,14 @@
 // *position* counts only the messages that are delivered to the application.
 
 import type { Clock } from '../base/ports/clock.ts';
-import type { Membership, RaftConfig, StopOptions } from './config.ts';
+import type { ChangeOptions, Membership, RaftConfig, StopOptions } from './config.ts';
 import {
+  checkChangeOptions,
+  checkExpectedMembers,
   checkKeys,
   checkMembership,
   checkName,
+  checkNewMember,
   checkPath,
   checkPosition,
   checkStamp,
@@ -33,11 +36,12 @@ import { createEnvironment } from './environment.ts';
 import { RaftError } from './errors.ts';
 import { type AppliedMessage, LocalApplication } from './local-application.ts';
 import { LocalMember } from './local-member.ts';
-import { type BroadcastInfo, defaultMemoryLimitBytes, type RaftPorts, toVoters } from './member.ts';
+import { type BroadcastInfo, defaultMemoryLimitBytes, type RaftPorts, toConfiguration } from './member.ts';
 import type { RaftMetrics } from './metrics.ts';
-import type { NodeId, Request, SessionStamp } from './protocol/messages.ts';
+import type { Configuration, NodeId, Request, SessionStamp } from './protocol/messages.ts';
 import type { Recovery } from './recovery.ts';
-import { leaderCondition, membershipCondition } from './requests/goals.ts';
+import { leaderCondition } from './requests/goals.ts';
+import { planAddition, planRemoval, planReplacement, planRole } from './requests/membership.ts';
 import { copyPayload } from './requests/message-bytes.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
@@ -281,25 +285,65 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Replaces the cluster's membership. `voters` elect leaders and commit messages; `learners` only
-   * receive the log. Start any new nodes with `join` before calling this. Resolves once the new
-   * membership has fully taken over. Afterward, stop the removed nodes, because they do not stop on
-   * their own.
-   *
-   * After an error that is not `definite`, the change may have happened or may still happen. Check
-   * `status` for the current members. It is safe to request the same change again; it has no effect
-   * if it is already complete.
+   * Adds the node `id` at `address` (`host:port`), by default as a voter. Start it with `join`
+   * first. A voter catches up as a learner, and remains one after `not-caught-up`. Rejects with
+   * `bad-membership` if the name or the address is taken. See `changeMembership` for other errors.
    */
-  async changeMembership(members: Membership, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
-    const { voters, learners = {} } = checkMembership(members);
-    checkTimeout('timeoutMs', timeoutMs);
-    const learnerMembers = toVoters(learners).map((member) => ({ ...member, role: 'learner' as const }));
-    const target = [...toVoters(voters), ...learnerMembers];
-    await this.#member.changeCluster(
-      { type: 'change-membership', members: target },
-      membershipCondition(target),
-      timeoutMs,
-    );
+  async addMember(
+    id: NodeId,
+    address: string,
+    options: ChangeOptions & { readonly role?: 'voter' | 'learner' } = {},
+  ): Promise<void> {
+    checkChangeOptions(options, 'role');
+    const member = { id, address, role: options.role ?? 'voter' };
+    checkNewMember(member);
+    await this.#member.changeMembers(planAddition(member), options);
+  }
+
+  /** Makes a member a voter, once it has caught up. See `changeMembership` for errors. */
+  async promoteMember(id: NodeId, options: ChangeOptions = {}): Promise<void> {
+    checkName('id', id);
+    checkChangeOptions(options);
+    await this.#member.changeMembers(planRole(id, 'voter'), options);
+  }
+
+  /** Makes a member a learner, which only receives the log. See `changeMembership` for errors. */
+  async demoteMember(id: NodeId, options: ChangeOptions = {}): Promise<void> {
+    checkName('id', id);
+    checkChangeOptions(options);
+    await this.#member.changeMembers(planRole(id, 'learner'), options);
+  }
+
+  /**
+   * Removes a node, if it is a member. Stop it afterward, because it does not stop on its own. See
+   * `changeMembership` for errors.
+   */
+  async removeMember(id: NodeId, options: ChangeOptions = {}): Promise<void> {
+    checkName('id', id);
+    checkChangeOptions(options);
+    await this.#member.changeMembers(planRemoval(id), options);
+  }
+
+  /**
+   * Replaces all members and their addresses at once. `expected` is the `status().members` from
+   * which you derived them. Rejects with `membership-changed` if the cluster has others by now.
+   *
+   * Like the changes of one member, this may be called on any member, waits for other changes, and
+   * resolves once the new membership is committed. They all reject with `no-live-majority` if most
+   * future voters do not respond, with `not-caught-up` if a new voter does not catch up, and with
+   * `bad-membership` if no voter would be left.
+   *
+   * After an error that is not `definite`, the change may have happened, or may happen until a
+   * later change succeeds. It is safe to repeat the call.
+   */
+  async changeMembership(
+    members: Membership,
+    options: ChangeOptions & { readonly expected: Configuration },
+  ): Promise<void> {
+    const target = toConfiguration(checkMembership(members));
+    checkExpectedMembers(options?.expected);
+    checkChangeOptions(options, 'expected');
+    await this.#member.changeMembers(planReplacement(options.expected, target), options);
   }
 
   /**

@@ -154,7 +154,7 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
 /**
  * Creates a new cluster from a backup or, if a majority of the old cluster is permanently lost,
  * from one stopped node's directory. Afterward, start a node on `path` with only itself in `peers`,
- * and add more nodes with `changeMembership`. Nodes from the old cluster are rejected even if both
+ * and add more nodes with `addMember`. Nodes from the old cluster are rejected even if both
  * clusters have the same name.
  *
  * Messages that the source node had not received are lost, even if they were acknowledged. All

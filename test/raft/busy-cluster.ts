@@ -210,10 +210,15 @@ class BusyCluster {
       case 'members': {
         const { [name]: _, ...voters } = this.#peers;
         const raft = this.#running.get(this.#random.pick(others));
-        await raft?.changeMembership({ voters }, lastMs).catch(() => {});
+        await raft
+          ?.changeMembership({ voters }, { expected: raft.status().members, timeoutMs: lastMs })
+          .catch(() => {});
         await sleep(clock, lastMs);
         // All nodes are up and connected now.
-        const error = await raft?.changeMembership({ voters: this.#peers }, 10_000).then(() => null, String);
+        await raft?.read(10_000);
+        const error = await raft
+          ?.changeMembership({ voters: this.#peers }, { expected: raft.status().members, timeoutMs: 10_000 })
+          .then(() => null, String);
         this.#expect(error === null, `${name} did not become a voter again: ${error}`);
       }
     }

@@ -133,17 +133,20 @@ describe('an argument of a call', () => {
     const raft = created({});
     const voters = { n1: 'h:1', n2: 'h:2' };
     const calls: [() => unknown, string][] = [
-      [() => raft.changeMembership({ voters: { '': 'h:1' } }), 'a name in voters is ""'],
-      [() => raft.changeMembership({ voters: { n1: 'h' } }), 'the address of n1 in voters'],
-      [() => raft.changeMembership({ voters, learners: { n2: 'h:3' } }), 'learners is invalid: duplicate member n2'],
-      [() => raft.changeMembership({ voters, learners: { n3: 'h:2' } }), 'n2 and n3 share h:2'],
-      [() => raft.changeMembership({} as never), 'voters is undefined'],
-      [() => raft.changeMembership(undefined as never), 'the membership is undefined'],
+      [() => raft.changeMembership({ voters: { '': 'h:1' } }, { expected: [] }), 'a name in voters is ""'],
+      [() => raft.changeMembership({ voters: { n1: 'h' } }, { expected: [] }), 'the address of n1 in voters'],
       [
-        () => raft.changeMembership({ voters, learner: {} } as never),
+        () => raft.changeMembership({ voters, learners: { n2: 'h:3' } }, { expected: [] }),
+        'learners is invalid: duplicate member n2',
+      ],
+      [() => raft.changeMembership({ voters, learners: { n3: 'h:2' } }, { expected: [] }), 'n2 and n3 share h:2'],
+      [() => raft.changeMembership({} as never, { expected: [] }), 'voters is undefined'],
+      [() => raft.changeMembership(undefined as never, { expected: [] }), 'the membership is undefined'],
+      [
+        () => raft.changeMembership({ voters, learner: {} } as never, { expected: [] }),
         'the membership is invalid: unknown key "learner"',
       ],
-      [() => raft.changeMembership({ voters, learners: null } as never), 'learners is null'],
+      [() => raft.changeMembership({ voters, learners: null } as never, { expected: [] }), 'learners is null'],
       [() => raft.stop({ handover: true } as never), 'the options argument of stop is invalid: unknown key "handover"'],
       [() => raft.stop({ graceful: 1 } as never), 'graceful is 1'],
       [() => raft.stop(null as never), 'the options argument of stop is null'],

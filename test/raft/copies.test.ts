@@ -72,8 +72,8 @@ describe('one log', () => {
     const staging = Object.fromEntries(names.map((name) => [name, `copy-of-${name}:${port}`]));
     const rafts = await nodes.startAll(peers);
     // The log has the addresses from now on.
-    await rafts[0]?.changeMembership({ voters: at('n1', 'n2'), learners: at('n3') });
-    await rafts[0]?.changeMembership({ voters: peers });
+    await rafts[0]?.demoteMember('n3');
+    await rafts[0]?.promoteMember('n3');
     await broadcast(rafts[0], 2, 'both');
     await nodes.stop(...names);
     for (const name of names) {

@@ -40,7 +40,10 @@ describe('a leader that is removed', () => {
           }
         });
         await sleep(clock, 20);
-        await rafts[names.indexOf(requested)]?.changeMembership({ voters: at(names.slice(1)) });
+        await rafts[names.indexOf(requested)]?.changeMembership(
+          { voters: at(names.slice(1)) },
+          { expected: rafts[names.indexOf(requested)]!.status().members },
+        );
         await sleep(clock, 200);
         isDone = true;
         await Promise.all(broadcasting);
@@ -65,7 +68,7 @@ describe('a node whose responses are lost', () => {
     const world = memoryWorld(2);
     const asking = async (): Promise<void> => {
       const [, second, third] = await led(world, { step: withoutReplies });
-      await second.changeMembership({ voters: at(names.slice(0, 3)) });
+      await second.changeMembership({ voters: at(names.slice(0, 3)) }, { expected: second.status().members });
       expect(second.status()).toMatchObject({ members: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }] });
       await second.transferLeadership('n3');
       expect(third.status().role).toBe('leader');

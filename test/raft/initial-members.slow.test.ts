@@ -11,7 +11,7 @@ describe('the initial membership', () => {
     const again = await restarted(joining, { ...all[1], join: false, peers: { n2: all[1].peers['n2']! } });
     await expect(again.broadcast(bytes('of one'), 1000)).rejects.toMatchObject({ code: 'no-leader' });
     expect(idsOf(again)).toEqual([]);
-    expect(notices).toEqual([expect.stringContaining('waits until `changeMembership` adds it')]);
+    expect(notices).toEqual([expect.stringContaining('waits until `addMember` adds it')]);
   });
 
   it('causes no notice if `peers` matches the initial or the current members', async () => {
@@ -19,7 +19,7 @@ describe('the initial membership', () => {
     const { n1, n2 } = all[0].peers as { n1: string; n2: string };
     const alone = { ...all[0], peers: { n1 } };
     const [first, second] = (await started([alone, all[1]])) as [Raft, Raft];
-    await first.changeMembership({ voters: { n1, n2 } });
+    await first.changeMembership({ voters: { n1, n2 } }, { expected: first.status().members });
     const before = await restarted(first, alone);
     const after = await restarted(before, all[0]);
     const joined = await restarted(second, { ...all[1], join: false });

@@ -12,7 +12,7 @@ describe('the initial membership', () => {
     const again = await restarted(first, { ...all[0], peers: { n1 } });
     expect(idsOf(again)).toEqual(['n1', 'n2', 'n3']);
     expect(notices.filter((description) => description.includes('`peers` lists'))).toEqual([
-      expect.stringMatching(/lists n1 at \S+, .*first start: .* n1 at .*n3 at .*changeMembership/),
+      expect.stringMatching(/lists n1 at \S+, .*first start: .* n1 at .*n3 at .*addMember/),
     ]);
     expect(await again.broadcast(bytes('of three as well'))).toBe(2);
     await second.read();

@@ -57,7 +57,12 @@ const requests: { readonly [K in Request['type']]: fc.Arbitrary<Request & { read
   broadcast: fc.record({ type: is('broadcast'), payload, stamp }),
   'open-session': fc.record({ type: is('open-session') }),
   'transfer-leadership': fc.record({ type: is('transfer-leadership'), to: name }),
-  'change-membership': fc.record({ type: is('change-membership'), members: configuration }),
+  'change-membership': fc.record({
+    type: is('change-membership'),
+    members: configuration,
+    readIndex: fc.option(number),
+    force: fc.boolean(),
+  }),
 };
 
 const codes: Record<RequestErrorCode, true> = {
@@ -73,6 +78,8 @@ const codes: Record<RequestErrorCode, true> = {
   'change-replaced': true,
   'bad-membership': true,
   'not-caught-up': true,
+  'membership-changed': true,
+  'no-live-majority': true,
   'session-expired': true,
   'already-acknowledged': true,
   deposed: true,
@@ -177,6 +184,7 @@ const frames: Table<Frame> = {
     boot: number,
     address: name,
     configurationIndex: number,
+    configurationTerm: number,
     directoryId: number,
     toDirectoryId: fc.option(number),
     incarnationIds: fc.array(number),

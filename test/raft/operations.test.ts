@@ -31,7 +31,7 @@ describe('status', () => {
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };
     const [first] = (await started([{ ...(all[0] as RaftConfig), peers: { n1 } }])) as [Raft];
     await first.read();
-    const changed = first.changeMembership({ voters: { n1, n2 } });
+    const changed = first.changeMembership({ voters: { n1, n2 } }, { expected: first.status().members });
     // n2 has not been started: it cannot catch up yet.
     await eventually(() => first.status().change !== null);
     expect(first.status()).toMatchObject({
@@ -47,8 +47,8 @@ describe('status', () => {
     await expect.poll(() => [second.status().membersAreCommitted, roles()]).toEqual([true, ['voter', 'voter']]);
     // A request for the present state does nothing.
     const { lastIndex } = first.status();
-    await second.changeMembership({ voters: { n1, n2 } });
-    expect(first.status().lastIndex).toBe(lastIndex);
+    await second.changeMembership({ voters: { n1, n2 } }, { expected: second.status().members });
+    expect(first.status().lastIndex).toBe(lastIndex + 1);
   });
 });
 

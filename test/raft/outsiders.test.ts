@@ -93,8 +93,14 @@ describe('a member', () => {
     await nodes.stop('n1');
     const late = ['n4', 'n5'];
     const added = await Promise.all(late.map((self) => nodes.start(self, at(self), { join: true })));
-    await old[1]?.changeMembership({ voters: at('n1', 'n2', 'n3', ...late) }, 30_000);
-    await added[0]?.changeMembership({ voters: at('n1', ...late) }, 30_000);
+    await old[1]?.changeMembership(
+      { voters: at('n1', 'n2', 'n3', ...late) },
+      { expected: old[1].status().members, timeoutMs: 30_000 },
+    );
+    await added[0]?.changeMembership(
+      { voters: at('n1', ...late) },
+      { expected: added[0].status().members, timeoutMs: 30_000 },
+    );
     await nodes.stop('n2', 'n3');
     await worksOn(nodes, [...added, await nodes.start('n1', at(...names))], 1);
   });
@@ -105,7 +111,7 @@ describe('a cluster whose addresses have all changed', () => {
     const rafts = await nodes.startAll(at(...names));
     await rafts[0]?.broadcast(bytes('before'));
     const fourth = await nodes.start('n4', at('n4'), { join: true });
-    await rafts[0]?.changeMembership({ voters: at('n2', 'n3', 'n4') });
+    await rafts[0]?.changeMembership({ voters: at('n2', 'n3', 'n4') }, { expected: rafts[0].status().members });
     await fourth.read();
     await nodes.stop(...names, 'n4');
     const moved = Object.fromEntries(range(2, 4).map((number) => [`n${number}`, `m${number}:${port}`]));
@@ -125,7 +131,7 @@ describe('a member that missed the addition of the leader', () => {
       await sleep(nodes.clock, 3000);
       const voters = at(...names, 'n4');
       await nodes.start('n4', voters, { join: true });
-      await rafts[1]?.changeMembership({ voters }, 30_000);
+      await rafts[1]?.changeMembership({ voters }, { expected: rafts[1].status().members, timeoutMs: 30_000 });
       await sleep(nodes.clock, 1000);
       // A restart empties the send queues, from which n1 would still learn of the change.
       await nodes.stop('n2', 'n3', 'n4');

@@ -73,6 +73,7 @@ export const hello: Frame & { kind: 'hello' } = {
   boot: 1,
   address: 'a:7000',
   configurationIndex: 0,
+  configurationTerm: 0,
   directoryId: 0,
   toDirectoryId: 0,
   clientAddress: null,

@@ -64,12 +64,12 @@ describe('a node', () => {
     ]);
     await first?.broadcast(bytes('before'));
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };
-    await first?.changeMembership({ voters: { n1, n2 } });
+    await first?.changeMembership({ voters: { n1, n2 } }, { expected: first.status().members });
     await first?.transferLeadership('n2');
     // Until it commits an entry of its term, the new leader cannot know whether another change is
     // in progress.
     await second?.read();
-    await second?.changeMembership({ voters: { n2 } });
+    await second?.changeMembership({ voters: { n2 } }, { expected: second.status().members });
     await first?.stop();
     expect(await second?.broadcast(bytes('after'))).toBe(2);
     expect(second?.status()).toMatchObject({ role: 'leader', members: [{ id: 'n2', role: 'voter' }] });

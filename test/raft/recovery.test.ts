@@ -27,7 +27,7 @@ describe('recoverCluster', () => {
 
     const [raft, joining] = (await started([{ ...first, peers: { n1 } }, second])) as [Raft, Raft];
     expect(await raft.broadcast(bytes('new'))).toBe(6);
-    await raft.changeMembership({ voters: { n1, n2 } });
+    await raft.changeMembership({ voters: { n1, n2 } }, { expected: raft.status().members });
     for (const each of [raft, joining]) {
       expect(await received(each, 6)).toEqual([...texts, 'new']);
     }

@@ -11,6 +11,6 @@ export async function withoutThird() {
   }))) as [Named, Named, Named];
   const rafts = (await started(all)) as [Raft, Raft, Raft];
   const { n1, n2 } = all[0].peers as { n1: string; n2: string };
-  await rafts[0].changeMembership({ voters: { n1, n2 } });
+  await rafts[0].changeMembership({ voters: { n1, n2 } }, { expected: rafts[0].status().members });
   return { all, rafts, notices };
 }

@@ -9,7 +9,9 @@ it('a node that has lost its directory is told why its old name is rejected', as
   await third.stop();
   rmSync(all[2].path, { recursive: true });
   await node({ ...all[2], join: true }).start();
-  await expect(first.changeMembership({ voters: all[0].peers }, 2000)).rejects.toThrow();
+  await expect(
+    first.changeMembership({ voters: all[0].peers }, { expected: first.status().members, timeoutMs: 2000 }),
+  ).rejects.toThrow();
   const reasons = notices['n3']
     ?.filter(({ code }) => code === 'directory-mismatch')
     .map(({ what: description }) => description);

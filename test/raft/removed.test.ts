@@ -11,7 +11,7 @@ it('a removed node reports that in its status, in a notice and to its clients', 
     await expect(requested).rejects.toMatchObject({ code: 'removed', remedy: expect.stringContaining('another node') });
   }
   expect(first.status().isRemoved).toBe(false);
-  await first.changeMembership({ voters: all[0].peers });
+  await first.changeMembership({ voters: all[0].peers }, { expected: first.status().members });
   expect(await third.broadcast(bytes('back'))).toBeGreaterThan(0);
   expect(third.status().isRemoved).toBe(false);
 });

@@ -92,7 +92,8 @@ describe.each(mismatches)('a database %s', (_, stored) => {
     scenario(`is never used by a joining node that gets the leader's ${source}`, async (nodes) => {
       const n1 = await nodes.start('n1', at('n1'), withMachine());
       await fill(n1);
-      const add = () => n1.changeMembership({ voters: at('n1'), learners: at('n3') });
+      const add = () =>
+        n1.changeMembership({ voters: at('n1'), learners: at('n3') }, { expected: n1.status().members });
       await expectRefusals(nodes, at('n1', 'n3'), { ...more, join: true }, add);
     });
 
@@ -160,7 +161,10 @@ describe('a matching database', () => {
     const stateMachine = { ...database(0).config.stateMachine, apply: () => void logIds.push(second.status().logId) };
     const second: Raft = node({ ...all[1], join: true, stateMachine });
     await second.start();
-    await first.changeMembership({ voters: all[0].peers as Record<string, string> });
+    await first.changeMembership(
+      { voters: all[0].peers as Record<string, string> },
+      { expected: first.status().members },
+    );
     await second.applied(1);
     expect(logIds).toEqual([first.status().logId]);
   });

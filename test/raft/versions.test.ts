@@ -40,7 +40,7 @@ async function replies(
 /** Frames of version 4. If these bytes change, the protocol needs a new version. */
 const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
   [
-    '5200000058fcdf3700040000000400000072616674020000006e31020000006e3203000000000000000d00000031302e302e302e313a373030300900000000000000cb04fb711f01000001caf3c8f4e500000000000000000000',
+    '5a000000661570f500040000000400000072616674020000006e31020000006e3203000000000000000d00000031302e302e302e313a3730303009000000000000000200000000000000cb04fb711f01000001caf3c8f4e500000000000000000000',
     {
       kind: 'hello',
       version: 4,
@@ -50,6 +50,7 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
       boot: 3,
       address: '10.0.0.1:7000',
       configurationIndex: 9,
+      configurationTerm: 2,
       directoryId: 1_234_567_890_123,
       toDirectoryId: 987_654_321_098,
       clientAddress: null,

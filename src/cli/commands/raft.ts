@@ -39,7 +39,7 @@ export function configure(command: Command): void {
       }
       terminal.print(`${path} has ${describeRecovery(content)}`);
       terminal.print(
-        `Start ${firstNode.self} on it with only itself in \`peers\`. Then add the others with \`changeMembership\`.`,
+        `Start ${firstNode.self} on it with only itself in \`peers\`. Then add the others with \`addMember\`.`,
       );
     });
 }

@@ -66,7 +66,8 @@ function sessionBroadcast(index: number, firstId: number): RaftInput {
 }
 
 function change(requestId: number, members: Configuration): RaftInput {
-  return { kind: 'request', requestId, request: { type: 'change-membership', members } };
+  // The precondition and the roll call only hold changes back, so safety must not depend on them.
+  return { kind: 'request', requestId, request: { type: 'change-membership', members, readIndex: null, force: true } };
 }
 
 function times<T>(count: number, create: (index: number) => T): T[] {

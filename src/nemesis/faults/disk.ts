@@ -1,10 +1,9 @@
 // Disk faults. A faulty disk has an effect only once a node uses it, so the evidence is collected
 // when the fault is healed: from the disk's counters, and from what the node printed.
 
-import { UsageError } from '../../base/errors.ts';
-import { createRollback, followersOf } from './rollback.ts';
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
+import { UsageError } from '../../base/errors.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
@@ -12,6 +11,7 @@ import type { NewOperation } from '../../history/operation.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { createRollback, followersOf } from './rollback.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
 /** Few systems claim to survive a rollback, so it is no default. */
@@ -31,7 +31,10 @@ export const disk: NemesisKind = {
   create: (options, context) => {
     const { random } = context;
     const cycle = new ShuffledCycle(allowedChoices(options, 'fault', allFaultTypes, faultTypes), random);
-    if (options.get('fault') === 'rollback' && (options.has('target') || options.has('nodes') || context.nodes.length < 3)) {
+    if (
+      options.get('fault') === 'rollback' &&
+      (options.has('target') || options.has('nodes') || context.nodes.length < 3)
+    ) {
       throw new UsageError('bad-nemesis', 'nemesis disk: fault=rollback chooses one of several followers', {
         remedy: 'Omit target= and nodes=, and run at least three nodes.',
       });
@@ -41,21 +44,22 @@ export const disk: NemesisKind = {
     return async (cluster, first) => {
       const fault = cycle.next();
       if (fault === 'rollback') {
- return { fault, nodes: [random.pick(await followersOf(cluster))] };
-}
+        return { fault, nodes: [random.pick(await followersOf(cluster))] };
+      }
       const chosen = await targets.choose(cluster, first);
       const flips = chosen.nodes.map(() => ({ fraction: random.fraction(), bit: random.integer(0, 7) }));
       return { fault, ...chosen, delayMs, flips: fault === 'bitflip' ? flips : undefined };
     };
   },
   needsDiskFaults: true,
-  isInjectable: ({ disks }, options) => disks !== null && (options.get('fault') !== 'rollback' || disks.copy !== undefined),
+  isInjectable: ({ disks }, options) =>
+    disks !== null && (options.get('fault') !== 'rollback' || disks.copy !== undefined),
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], allFaultTypes, 'fault');
     const nodes = targetedNodes(target, cluster);
     if (fault === 'rollback') {
- return createRollback(present(nodes[0], 'a rollback has a target'), cluster);
-}
+      return createRollback(present(nodes[0], 'a rollback has a target'), cluster);
+    }
     if (fault !== 'bitflip') {
       return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
     }

@@ -37,7 +37,12 @@ export function membershipStages(
     case 'concurrent': {
       // The operators have few memberships in mind, so they repeat and undo each other's changes.
       const first = without(nodes, targets);
-      const choices = [first, without(nodes, []), without(nodes, [random.pick(nodes)]), randomMembership(nodes, random)];
+      const choices = [
+        first,
+        without(nodes, []),
+        without(nodes, [random.pick(nodes)]),
+        randomMembership(nodes, random),
+      ];
       const others = Array.from({ length: changesPerOperator * nodes.length - 1 }, () => random.pick(choices));
       return random.shuffle([first, ...others]);
     }

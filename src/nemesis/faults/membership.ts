@@ -15,7 +15,13 @@ import {
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { isNodeList, leavesQuorum, NodeTargets, nodesOption, type Target, unknownNodesError } from '../targets.ts';
-import { allMembershipShapes, describeMembership, membershipShapes, membershipStages, nonVoters } from './membership-shapes.ts';
+import {
+  allMembershipShapes,
+  describeMembership,
+  membershipShapes,
+  membershipStages,
+  nonVoters,
+} from './membership-shapes.ts';
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
 

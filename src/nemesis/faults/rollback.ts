@@ -44,7 +44,11 @@ export function createRollback(node: string, cluster: Cluster): Fault {
       const status = await nodeStatus(cluster, node, statusTimeoutMs);
       const isSameFollower = status?.isLeader === false && status.term === copy?.term;
       if (!isSameFollower || copy?.startCount !== cluster.startCount(node)) {
-        return { evidence: [`${node}: spared, as it has not followed one leader throughout`], effective: false, observed: {} };
+        return {
+          evidence: [`${node}: spared, as it has not followed one leader throughout`],
+          effective: false,
+          observed: {},
+        };
       }
 
       await cluster.kill(node);
@@ -52,7 +56,11 @@ export function createRollback(node: string, cluster: Cluster): Fault {
       await sleep(cluster.clock, downtimeMs * cluster.timeScale);
       await cluster.restart(node);
       const { state, detail } = await cluster.observe(node);
-      return { evidence: [`${node}: process ${detail} on the copy`], effective: state === 'running', observed: { state } };
+      return {
+        evidence: [`${node}: process ${detail} on the copy`],
+        effective: state === 'running',
+        observed: { state },
+      };
     },
   };
 }

@@ -32,7 +32,13 @@ const retriedCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferrin
  * The error codes caused by the request itself or by the log's contents, not by unavailability.
  * Other monitors check them.
  */
-const requestErrorCodes = ['session-expired', 'already-acknowledged', 'not-a-voter', 'bad-membership', 'membership-changed'];
+const requestErrorCodes = [
+  'session-expired',
+  'already-acknowledged',
+  'not-a-voter',
+  'bad-membership',
+  'membership-changed',
+];
 /**
  * The grace period for the nodes' initial connections, and the interval between cluster health
  * checks, in milliseconds.

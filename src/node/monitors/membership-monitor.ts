@@ -30,6 +30,8 @@ export class MembershipMonitor {
   /** The highest commit index of any node, and the members at that index. */
   #commitIndex = -1;
   #members: Configuration = [];
+  /** False if the protocol runs without the library, whose promises these are. */
+  #hasCallers = false;
 
   constructor(onViolation: (violation: RuleViolation) => void) {
     this.#onViolation = onViolation;
@@ -39,6 +41,7 @@ export class MembershipMonitor {
     const earlierCalls = [...this.#calls].filter(({ hasEnded }) => hasEnded);
     const call = { ...request, wasFulfilled: fulfills(this.#members, request), hasEnded: false };
     this.#calls.add(call);
+    this.#hasCallers = true;
 
     return (outcome) => {
       call.hasEnded = true;
@@ -52,7 +55,10 @@ export class MembershipMonitor {
         this.#calls.delete(earlier);
       }
       if (!call.wasFulfilled) {
-        this.#report(node, `acknowledges a change to ${format(call.target)}, but the members are ${format(this.#members)}`);
+        this.#report(
+          node,
+          `acknowledges a change to ${format(call.target)}, but the members are ${format(this.#members)}`,
+        );
       }
     };
   }
@@ -68,7 +74,7 @@ export class MembershipMonitor {
     }
 
     const target = targetOf(after);
-    if (target === undefined) {
+    if (target === undefined || !this.#hasCallers) {
       return;
     }
     if (target !== targetOf(before)) {
@@ -82,7 +88,10 @@ export class MembershipMonitor {
     // A leader that is behind another has been deposed, so its change will come to nothing.
     const current = configurations[0]!.configuration;
     if (commitIndex === this.#commitIndex && ![...this.#calls].some((call) => wants(call, current, target))) {
-      this.#report(node, `begins to change the members from ${format(current)} to ${format(target)}, which no caller wants`);
+      this.#report(
+        node,
+        `begins to change the members from ${format(current)} to ${format(target)}, which no caller wants`,
+      );
     }
   }
 

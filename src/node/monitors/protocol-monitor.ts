@@ -13,8 +13,6 @@
 //
 // States are immutable, so comparing references shows which parts a step has changed.
 
-import { LateRequestMonitor } from './late-request-monitor.ts';
-import { MembershipMonitor } from './membership-monitor.ts';
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
@@ -50,6 +48,8 @@ import { type ObservedStep, StepMonitor } from '../../raft-rules/monitors/step-m
 import { StateLog } from '../../raft-rules/state-log.ts';
 import type { NodeStatus } from '../../system/definition.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
+import { LateRequestMonitor } from './late-request-monitor.ts';
+import { MembershipMonitor } from './membership-monitor.ts';
 import { StateCoverage } from './rare-states.ts';
 
 /**

@@ -1,10 +1,10 @@
-import type { NodeObserver } from './node-observer.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { StateAccess } from './applications.ts';
 import type { ChangeResult, ProcedureCall, ProcedureResult } from './commands.ts';
+import type { NodeObserver } from './node-observer.ts';
 import type { NodeState } from './node-state.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
 

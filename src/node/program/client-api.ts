@@ -4,7 +4,6 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
-import { changeMembers } from './members.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { RaftStatus } from '../../raft/status.ts';
 import {
@@ -18,6 +17,7 @@ import {
   rejection,
 } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation } from './commands.ts';
+import { changeMembers } from './members.ts';
 import type { NodeObserver } from './node-observer.ts';
 import { decodeSnapshot } from './node-state.ts';
 import { procedures } from './procedures.ts';

@@ -30,7 +30,9 @@ export const changeMembers: Route = async (context, { body }) => {
 
   const onEnd = context.onMembershipCall?.(call);
   try {
-    await (member === null ? raft.changeMembership(members, { expected, timeoutMs }) : changeOne(context, member, call));
+    await (member === null
+      ? raft.changeMembership(members, { expected, timeoutMs })
+      : changeOne(context, member, call));
   } catch (error) {
     onEnd?.(error instanceof RaftError && error.definite ? 'fail' : 'info');
     throw error;

@@ -1,11 +1,11 @@
 import type { Network } from '../../base/ports/network.ts';
-import type { MembershipCall } from './members.ts';
 import type { AnyStateMachine } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftError } from '../../raft/errors.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { MembershipCall } from './members.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
 export interface NodeObserver extends CallObserver {

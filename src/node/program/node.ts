@@ -93,7 +93,16 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   const execute = bug?.target === 'procedures' ? bug.executeProcedure : executeProcedure;
   const adminTimeoutMs = nodeTimeouts(settings.timing).adminMs;
   const api = clientApi(
-    { clock, adminTimeoutMs, onMembershipCall: observer?.onMembershipCall, raft, messages, state, planTransaction, executeProcedure: execute },
+    {
+      clock,
+      adminTimeoutMs,
+      onMembershipCall: observer?.onMembershipCall,
+      raft,
+      messages,
+      state,
+      planTransaction,
+      executeProcedure: execute,
+    },
     onFatalError,
     observer,
   );

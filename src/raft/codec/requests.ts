@@ -3,15 +3,21 @@
 
 import type { ClientRequest, ClientResponse, Request, RequestErrorCode, RequestReply } from '../protocol/messages.ts';
 import { configuration, stamp } from './entries.ts';
-import { type Codec, enumOf, flag, list, oneOf, payload, record, text, u53 } from './values.ts';
+import { type Codec, enumOf, flag, list, oneOf, optional, payload, record, text, u53 } from './values.ts';
 
+const readIndex = optional(u53);
 const request = oneOf<Request, 'type'>('type', {
   // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and
   // followers never forward such messages.
   broadcast: (field) => ({ type: 'broadcast', stamp: field(stamp), payload: field(payload) }),
   'open-session': () => ({ type: 'open-session' }),
   'transfer-leadership': (field) => ({ type: 'transfer-leadership', to: field(text) }),
-  'change-membership': (field) => ({ type: 'change-membership', members: field(configuration) }),
+  'change-membership': (field) => ({
+    type: 'change-membership',
+    members: field(configuration),
+    readIndex: field(readIndex),
+    force: field(flag),
+  }),
 });
 export const clientRequests = list(
   record<ClientRequest>((field) => ({ requestId: field(u53), request: field(request) })),
@@ -30,6 +36,8 @@ const errorCode = enumOf<RequestErrorCode>([
   'change-replaced',
   'bad-membership',
   'not-caught-up',
+  'membership-changed',
+  'no-live-majority',
   'session-expired',
   'already-acknowledged',
   'deposed',

@@ -21,6 +21,7 @@ import { isPlausible } from '../protocol/plausibility.ts';
 import { catchUpIndexes } from '../protocol/snapshots.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 import { recover, stepBatch } from '../protocol/step.ts';
+import { termAt } from '../protocol/step-context.ts';
 import { payloadSizeError } from '../requests/message-bytes.ts';
 import type { RecoveredState } from '../storage/storage.ts';
 import { type Application, ApplicationQueue } from './application-queue.ts';
@@ -432,7 +433,7 @@ export class RaftDriver {
         // more than 4 MiB of received chunks are waiting to be written, so that the leader cannot
         // outpace this node's disk.
         if (effect.message.kind !== 'snapshot-ack') {
-          this.#ports.transport.send(effect.to, effect.message);
+          this.#send(effect.to, effect.message);
         } else {
           this.#snapshots.whenDrained(() => this.#ports.transport.send(effect.to, effect.message));
         }
@@ -482,6 +483,25 @@ export class RaftDriver {
     }
   }
 
+  /** A request that fails while it waits in the transport must not take effect long afterwards. */
+  #send(to: NodeId, message: Message): void {
+    const carriesRequest = message.kind === 'forward' || message.kind === 'timeout-now';
+    this.#ports.transport.send(to, message, carriesRequest ? (queued) => this.#stillWanted(to, queued) : undefined);
+  }
+
+  #stillWanted(to: NodeId, message: Message): Message | null {
+    if (message.kind !== 'forward') {
+      // A leader that has stepped down needs a successor in any case.
+      const role = this.#state?.role;
+      return role?.name === 'leader' && role.transfer?.to !== to ? null : message;
+    }
+    const requests = message.requests.filter(({ requestId }) => this.#throttle.isInFlight(requestId));
+    if (requests.length === message.requests.length) {
+      return message;
+    }
+    return requests.length === 0 ? null : { ...message, requests };
+  }
+
   #setTimer(name: TimerName): void {
     const state = present(this.#state, 'the node must have started');
     const backoffFactor = this.#backoff?.multiplier(state) ?? 1;
@@ -504,7 +524,9 @@ export class RaftDriver {
     const { index, configuration } = present(state.configurations.at(-1), 'a cluster configuration must exist');
     const members = [...configuration, ...leavingMembers(state)];
     const isJoining = configuration.length === 0;
-    this.#ports.transport.setPeers(members, isJoining ? null : index);
+    // The term of a compacted entry is unknown, but its configuration holds at the log's start.
+    const knownIndex = Math.max(index, state.logStart.index);
+    this.#ports.transport.setPeers(members, isJoining ? null : knownIndex, isJoining ? 0 : termAt(state, knownIndex));
   }
 
   #restore({ index, position }: SnapshotMeta): void {

@@ -56,6 +56,10 @@ export class RequestThrottle {
     return admitted;
   }
 
+  isInFlight(requestId: number): boolean {
+    return this.#inFlight.has(requestId);
+  }
+
   /** Forgets a request that has been answered or whose client has stopped waiting. */
   end(requestId: number): void {
     this.#bytes -= this.#inFlight.get(requestId) ?? 0;

@@ -1,7 +1,7 @@
 // How a leader handles its followers' responses, and their silence. A response updates the
 // follower's `Progress`, and may commit entries or confirm reads. Responses can be late or
-// reordered, so a follower's `match` and `round` only ever rise. See replication.ts for the sending
-// side.
+// reordered, so a follower's `match` and `round` only ever rise, except in rollback.ts. See
+// replication.ts for the sending side.
 
 import { assert } from '../../base/assert.ts';
 import { advanceCommitIndex } from './commitment.ts';
@@ -18,6 +18,7 @@ import {
   setProgress,
 } from './replication.ts';
 import { maybeSendTimeoutNow } from './requests.ts';
+import { detectRollback, tryReadmit } from './rollback.ts';
 import { continueSnapshotTransfer } from './snapshots.ts';
 import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext } from './step-context.ts';
@@ -44,7 +45,14 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
     return;
   }
 
-  const progress = progressOf(state, from);
+  if (response.kind === 'append-rejected') {
+    detectRollback(context, from, response);
+  }
+  const progress = progressOf(context.state, from);
+  if (progress.rollback?.stage === 'detected' && !tryReadmit(context, from, progress.rollback.round)) {
+    return;
+  }
+
   const round = Math.max(progress.round, response.round);
   const { applyLag } = response.kind === 'append-accepted' ? response : progress;
   setProgress(context, from, { round, missedQuorumChecks: 0, applyLag });
@@ -59,6 +67,9 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
   maybeSendTimeoutNow(context);
   context.shouldReplicate = true;
   confirmReads(context);
+  if (round > progress.round) {
+    advanceChange(context);
+  }
 }
 
 /** Records that a follower's log matches up to `matchIndex`, and starts pipelining to it. */

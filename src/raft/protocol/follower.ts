@@ -47,12 +47,12 @@ export function onCommit(context: StepContext, from: NodeId, { term, commitIndex
     return;
   }
   followLeader(context, from);
+
+  // After a rollback (rollback.ts), the entries may be missing, or be those that this leader had
+  // replaced. A log that ends in the leader's term is a prefix of the leader's.
   const { last } = context.state.log;
-  assert(
-    commitIndex <= last,
-    () => `this node has acknowledged entry ${commitIndex}, but its log ends at ${last}: the entry was lost`,
-  );
-  if (commitIndex > context.state.commitIndex) {
+  const hasEntries = commitIndex <= last && termAt(context.state, last) === term;
+  if (hasEntries && commitIndex > context.state.commitIndex) {
     commitTo(context, commitIndex);
   }
 }

@@ -5,6 +5,7 @@
 import { present } from '../../base/assert.ts';
 import {
   finalConfiguration,
+  hasQuorum,
   isConfigurationCommitted,
   isJoint,
   isValidTarget,
@@ -16,8 +17,8 @@ import {
   votersOf,
   withLearners,
 } from './configuration.ts';
-import type { Configuration, NodeId } from './messages.ts';
-import { appendAsLeader, progressOf, replicateToAll } from './replication.ts';
+import type { Configuration, NodeId, Request } from './messages.ts';
+import { appendAsLeader, beginRound, broadcastHeartbeat, progressOf, replicateToAll } from './replication.ts';
 import type { MembershipChange, Requester, State } from './state.ts';
 import { definiteFailure, reply, type StepContext } from './step-context.ts';
 import { abandonChange, becomeFollower } from './step-down.ts';
@@ -25,11 +26,18 @@ import { abandonChange, becomeFollower } from './step-down.ts';
 /**
  * Starts a membership change using joint consensus (section 6):
  * 1. New voters are added as learners and catch up on the log (dissertation, section 4.2.1).
- * 2. In the joint configuration, decisions require separate majorities of the old and the new
+ * 2. In a *roll call*, a majority of the future voters must answer a new round of heartbeats.
+ *    Without them, the next step could neither be completed nor undone.
+ * 3. In the joint configuration, decisions require separate majorities of the old and the new
  *    voters.
- * 3. Once that configuration is committed, the new voters decide alone.
+ * 4. Once that configuration is committed, the new voters decide alone.
  */
-export function startChange(context: StepContext, requester: Requester, members: Configuration): void {
+export function startChange(
+  context: StepContext,
+  requester: Requester,
+  request: Request & { readonly type: 'change-membership' },
+): void {
+  const { members, readIndex, force } = request;
   const { state } = context;
   if (state.role.name !== 'leader') {
     return;
@@ -50,20 +58,28 @@ export function startChange(context: StepContext, requester: Requester, members:
   // A repeated request joins the change in progress.
   const { change } = state.role;
   if (change !== null && sameConfiguration(change.target, target)) {
-    context.updateLeader({ change: { ...change, requesters: [...change.requesters, requester] } });
+    context.updateLeader({
+      change: { ...change, force: change.force || force, requesters: [...change.requesters, requester] },
+    });
     return;
   }
-  if (!isConfigurationCommitted(state) || isJoint(latestConfiguration(state))) {
+  const current = latestConfiguration(state);
+  if (!isConfigurationCommitted(state) || isJoint(current) || (change !== null && !cancels(target, change, current))) {
     reply(context, requester, definiteFailure('change-in-progress'));
     return;
   }
+  if (readIndex !== null && state.configurations.some(({ index }) => index > readIndex)) {
+    reply(context, requester, definiteFailure('membership-changed'));
+    return;
+  }
 
-  // The new request replaces an earlier change whose new members are still catching up.
   abandonChange(context, 'change-replaced');
   context.updateLeader({
     change: {
       requesters: [requester],
       target,
+      force,
+      rollCall: null,
       finalIndex: null,
       rounds: 0,
       roundEnd: 0,
@@ -77,17 +93,23 @@ export function startChange(context: StepContext, requester: Requester, members:
     context.emit({ type: 'set-timer', timer: 'election' });
   }
 
-  const current = latestConfiguration(state);
+  // Even a request that changes nothing gets an entry, so that older requests which are still in
+  // the network fail their precondition.
   const prepared = withLearners(current, target);
-  if (!sameConfiguration(prepared, current)) {
+  if (!sameConfiguration(prepared, current) || sameConfiguration(target, current)) {
     appendConfiguration(context, prepared);
   }
   advanceChange(context);
 }
 
+/** Whether `target` leaves out a learner that `change` is waiting to promote. */
+function cancels(target: Configuration, change: MembershipChange, current: Configuration): boolean {
+  return votersOf(change.target).some((id) => !isVoter(current, id) && !target.some((member) => member.id === id));
+}
+
 /**
  * Advances a membership change to its next stage if it is ready. Called after each commit and
- * whenever a learner makes progress.
+ * whenever a follower responds.
  */
 export function advanceChange(context: StepContext): void {
   const { state } = context;
@@ -102,7 +124,7 @@ export function advanceChange(context: StepContext): void {
     // even if a different leader started it.
     appendConfiguration(context, finalConfiguration(current));
     enterFinalStage(context);
-  } else if (role.change?.finalIndex === null && role.transfer === null && haveCaughtUp(context, role.change)) {
+  } else if (role.change?.finalIndex === null && role.transfer === null && areVotersReady(context, role.change)) {
     // Pause the membership change during a leadership transfer. A new entry would leave the
     // target's log behind, and it would lose the election.
     const next = jointConfiguration(current, role.change.target);
@@ -143,6 +165,27 @@ function replyIfChangeCommitted(context: StepContext): void {
   }
 }
 
+/** Whether the future voters can take over. Begins the roll call once they have caught up. */
+function areVotersReady(context: StepContext, change: MembershipChange): boolean {
+  const { state } = context;
+  const { target, force, rollCall } = change;
+  if (rollCall === null && !haveCaughtUp(context, change)) {
+    return false;
+  }
+  if (force || !isJoint(jointConfiguration(latestConfiguration(state), target))) {
+    return true;
+  }
+
+  const round = rollCall?.round ?? context.leader.round + 1;
+  const hasLiveMajority = hasQuorum(target, (id) => id === state.config.id || progressOf(state, id).round >= round);
+  if (!hasLiveMajority && rollCall === null) {
+    beginRound(context);
+    broadcastHeartbeat(context);
+    context.updateLeader({ change: { ...change, rollCall: { round, checks: 0 } } });
+  }
+  return hasLiveMajority;
+}
+
 /**
  * Whether the new voters have caught up well enough to start voting. This is true as soon as their
  * missing entries fit in one message.
@@ -159,7 +202,7 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
     return true;
   }
 
-  const isRoundComplete = behind.every((id) => progressOf(state, id).match > change.roundEnd);
+  const isRoundComplete = behind.every((id) => progressOf(state, id).match >= change.roundEnd);
   if (!isRoundComplete) {
     return false;
   }
@@ -207,6 +250,16 @@ export function abortStalledChange(context: StepContext): void {
     return;
   }
 
+  const { rollCall } = role.change;
+  if (rollCall?.checks === maxRollCallChecks) {
+    abandonChange(context, 'no-live-majority');
+    return;
+  }
+  if (rollCall !== null) {
+    context.updateLeader({ change: { ...role.change, rollCall: { ...rollCall, checks: rollCall.checks + 1 } } });
+    return;
+  }
+
   const isSilent = laggingVoters(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const unresponsiveChecks = isSilent ? role.change.unresponsiveChecks + 1 : 0;
   // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop
@@ -224,6 +277,8 @@ export function abortStalledChange(context: StepContext): void {
  * There is one check per election timeout.
  */
 const maxUnresponsiveChecks = 10;
+/** The number of quorum checks that a roll call outlasts. The first may come at once. */
+const maxRollCallChecks = 2;
 
 /** A leader that is no longer a voter steps down once the change is committed (section 6). */
 export function stepDownIfRemoved(context: StepContext): void {

@@ -132,8 +132,18 @@ export type Request =
     }
   | { readonly type: 'open-session' }
   | { readonly type: 'transfer-leadership'; readonly to: NodeId }
-  /** `members` are the future voters and learners. */
-  | { readonly type: 'change-membership'; readonly members: Configuration };
+  | {
+      readonly type: 'change-membership';
+      /** The future voters and learners. */
+      readonly members: Configuration;
+      /**
+       * The commit index at which the client read the current members. The leader rejects the
+       * request if its log has a later configuration. If null, there is no such precondition.
+       */
+      readonly readIndex: number | null;
+      /** Whether to go ahead without hearing from a majority of the future voters. */
+      readonly force: boolean;
+    };
 
 export interface ClientRequest {
   readonly requestId: number;
@@ -178,10 +188,12 @@ export type RequestErrorCode =
    * term. Until it has, an earlier leader's change may still be in progress without its knowledge.
    */
   | 'leader-too-new'
-  /** Another change replaced this one while its new members were catching up. */
+  /** Another change removed a member that this one was about to make a voter. */
   | 'change-replaced'
   | 'bad-membership'
   | 'not-caught-up'
+  | 'membership-changed'
+  | 'no-live-majority'
   /** The session was evicted to make room for others, or it never existed. */
   | 'session-expired'
   /**

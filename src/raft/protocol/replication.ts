@@ -31,7 +31,7 @@ export function leaderProgress(state: State): Progress[] {
 
 export const readyToProbe = { name: 'probe', awaitsResponse: false } as const;
 
-function initialProgress(next: number): Progress {
+export function initialProgress(next: number): Progress {
   return {
     next,
     match: 0,
@@ -40,6 +40,7 @@ function initialProgress(next: number): Progress {
     sentCommitIndex: 0,
     round: 0,
     applyLag: null,
+    rollback: null,
   };
 }
 
@@ -284,7 +285,8 @@ export function onHeartbeatTimeout(context: StepContext): void {
     return;
   }
   context.emit({ type: 'set-timer', timer: 'heartbeat' });
-  if (config.leaseMs !== null && role.confirmedRound === role.round) {
+  const suspectsRollback = role.progress.some(({ rollback }) => rollback !== null && rollback.round > role.round);
+  if (suspectsRollback || (config.leaseMs !== null && role.confirmedRound === role.round)) {
     beginRound(context);
   }
   for (const peer of peersOf(context.state)) {
@@ -434,6 +436,7 @@ export function copyProgress(old: Progress, change: Partial<Progress>): Progress
     sentCommitIndex: old.sentCommitIndex,
     round: old.round,
     applyLag: old.applyLag,
+    rollback: old.rollback,
   };
   return Object.assign(copy, change);
 }

@@ -209,7 +209,7 @@ function handleAdminRequest(context: StepContext, origin: NodeId, { requestId, r
   } else if (request.type === 'transfer-leadership') {
     startTransfer(context, requester, request.to);
   } else {
-    startChange(context, requester, request.members);
+    startChange(context, requester, request);
   }
 }
 

@@ -102,6 +102,16 @@ export interface Progress {
   readonly round: number;
   /** The lag of the follower's application, as of its last acknowledgement. */
   readonly applyLag: ApplyLag | null;
+  readonly rollback: Rollback | null;
+}
+
+/** A leader's evidence that a follower has lost entries. See rollback.ts. */
+export interface Rollback {
+  readonly stage: 'suspected' | 'detected';
+  /** The follower had acknowledged the log up to this index before `round` began. */
+  readonly match: number;
+  /** The heartbeat round whose responses end this stage. */
+  readonly round: number;
 }
 
 /** How a leader is currently sending its log to a follower. */
@@ -186,13 +196,19 @@ export interface MembershipChange {
   /** The clients that requested this change. */
   readonly requesters: readonly Requester[];
   readonly target: Configuration;
+  readonly force: boolean;
+  /**
+   * The heartbeat round that a majority of the future voters must answer, and the number of quorum
+   * checks since it began. Null until the new voters have caught up.
+   */
+  readonly rollCall: { readonly round: number; readonly checks: number } | null;
   /**
    * The log index of the change's final configuration, or null until it has been appended. The
    * change is complete once that configuration is committed.
    */
   readonly finalIndex: number | null;
   /**
-   * The number of completed catch-up rounds. In each round, the new voters receive the entries that
+   * The number of catch-up rounds that have begun. In each, the new voters receive the entries that
    * were in the log when the round began.
    */
   readonly rounds: number;

@@ -142,7 +142,7 @@ export function abandonTransfer(context: StepContext, deposedBy: NodeId | null):
  */
 export function abandonChange(
   context: StepContext,
-  code: 'leadership-lost' | 'not-caught-up' | 'change-replaced',
+  code: 'leadership-lost' | 'not-caught-up' | 'no-live-majority' | 'change-replaced',
 ): void {
   const { role } = context.state;
   if (role.name !== 'leader' || role.change === null) {

@@ -6,6 +6,7 @@
 //   replication.ts      the leader sends entries, heartbeats and snapshots
 //   follower.ts         a follower stores entries
 //   acknowledgement.ts  the leader handles the responses
+//   rollback.ts         the leader detects a follower that has lost entries
 //   commitment.ts       entries are committed, and then applied (applied.ts)
 //   requests.ts         client requests, forwarding and leadership transfers
 //   reads.ts            linearizable reads

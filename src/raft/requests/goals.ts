@@ -3,7 +3,6 @@ import {
   isJoint,
   latestConfiguration,
   sameConfiguration,
-  sortById,
 } from '../protocol/configuration.ts';
 import type { Configuration, NodeId } from '../protocol/messages.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
@@ -42,13 +41,15 @@ export function leaderCondition(node: NodeId): ClusterCondition {
 }
 
 /**
- * Returns the completion condition for a membership change: the committed configuration has exactly
- * these members.
+ * Returns the completion condition for a membership change: the committed configuration has become
+ * `target`. `current` must come from a linearizable read, because a node that catches up goes
+ * through old configurations. A request that changes nothing cannot be observed.
  */
-export function membershipCondition(members: Configuration): ClusterCondition {
-  const target = sortById(members);
+export function membershipCondition(current: Configuration, target: Configuration): ClusterCondition {
+  const isObservable = !sameConfiguration(current, target);
   return {
-    isReached: (state) => isConfigurationCommitted(state) && sameConfiguration(latestConfiguration(state), target),
+    isReached: (state) =>
+      isObservable && isConfigurationCommitted(state) && sameConfiguration(latestConfiguration(state), target),
     isInProgress: (state) => state.configurations.length > 1 || isJoint(latestConfiguration(state)),
     isConfirmedByReply: true,
     timeoutMessage: 'this node did not see the new membership commit',

@@ -103,6 +103,7 @@ const frameCodec = oneOf<Frame, 'kind'>('kind', {
     boot: field(u53),
     address: field(text),
     configurationIndex: field(u53),
+    configurationTerm: field(u53),
     directoryId: field(u53),
     toDirectoryId: field(toDirectoryId),
     incarnationIds: field(incarnationIds),

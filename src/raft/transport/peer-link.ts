@@ -17,7 +17,7 @@ import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVe
 import { drainTimeoutMs, type LinkTimeouts, maxRejectedDelayMs, maxReplyBytes, pingIntervalMs } from './limits.ts';
 import { type ConnectionProblem, explainClose, OutageTracker, pendingReasons } from './outage.ts';
 import { type AdvertisedAddress, formatName, type Hello, quote } from './roster.ts';
-import { SendQueue } from './send-queue.ts';
+import { type QueuedFrame, SendQueue } from './send-queue.ts';
 
 export interface PeerLinkDeps {
   readonly clock: Clock;
@@ -99,7 +99,7 @@ export class PeerLink {
   }
 
   /** Queues an encoded `message` frame. Returns false if the queue is full. */
-  send(frame: Uint8Array, isUrgent: boolean): boolean {
+  send(frame: QueuedFrame, isUrgent: boolean): boolean {
     if (this.#onDrained !== null || this.#phase === 'stopped') {
       return false;
     }

@@ -30,6 +30,7 @@ import { type IdentityStore, PeerIdentities } from './peer-identities.ts';
 import { PeerLink } from './peer-link.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { type AdvertisedAddress, formatName, type Hello, Roster } from './roster.ts';
+import type { QueuedFrame } from './send-queue.ts';
 import { isUrgent, messageId, type Peer, type Transport, type TransportEvents } from './transport.ts';
 
 export interface PeerTransportSettings {
@@ -134,8 +135,8 @@ export class PeerTransport implements Transport {
     return [...this.#links.values()].flatMap((link) => link.problems);
   }
 
-  setPeers(peers: readonly Peer[], configurationIndex: number | null): void {
-    this.#roster.setPeers(peers, configurationIndex);
+  setPeers(peers: readonly Peer[], configurationIndex: number | null, configurationTerm?: number): void {
+    this.#roster.setPeers(peers, configurationIndex, configurationTerm);
     this.#notices.reset();
     this.#rejectUnknownNodes();
     this.#syncLinks();
@@ -162,12 +163,12 @@ export class PeerTransport implements Transport {
     return true;
   }
 
-  send(to: NodeId, message: Message): void {
+  send(to: NodeId, message: Message, revise?: Revise): void {
     const { id, boot } = this.#settings;
     const events = present(this.#events, 'the transport must be started before it sends');
     const number = ++this.#lastMessageNumber;
     const name = messageId(id, boot, number);
-    if (this.#enqueue(to, message, number)) {
+    if (this.#enqueue(to, message, number, revise)) {
       events.onSent(to, message, name);
     } else {
       events.onDropped(to, message, name);
@@ -199,14 +200,14 @@ export class PeerTransport implements Transport {
     }
   }
 
-  #enqueue(to: NodeId, message: Message, number: number): boolean {
+  #enqueue(to: NodeId, message: Message, number: number, revise: Revise | undefined): boolean {
     const link = this.#links.get(to);
     if (link === undefined) {
       return false;
     }
     const frame = encodeFrame({ kind: 'message', number, message });
     if (frame.length - headerBytes <= maxFrameBytes) {
-      return link.send(frame, isUrgent(message));
+      return link.send({ bytes: frame, revise: revise && frameReviser(number, message, revise) }, isUrgent(message));
     }
     this.#notices.report(`dropped ${message.kind} message to ${to}: exceeds ${maxFrameBytes} bytes`, 'bad-message');
     return false;
@@ -558,4 +559,22 @@ export class PeerTransport implements Transport {
       this.#events.onNotice(`dropped message ${id}: duplicate or too old`, 'bad-message', 1);
     }
   }
+}
+
+type Revise = NonNullable<Parameters<Transport['send']>[2]>;
+
+/** Applies `revise` to a frame, which is encoded again only if its message has changed. */
+function frameReviser(number: number, original: Message, revise: Revise): QueuedFrame['revise'] {
+  let queued = original;
+  return (bytes) => {
+    const message = revise(queued);
+    if (message === null) {
+      return null;
+    }
+    if (message === queued) {
+      return bytes;
+    }
+    queued = message;
+    return encodeFrame({ kind: 'message', number, message });
+  };
 }

@@ -20,8 +20,9 @@ export interface NodeInfo {
   readonly boot: number;
   /** The sender's own address, `host:port`. */
   readonly address: string;
-  /** The log index of the latest configuration known to the sender. */
+  /** The log index and the term of the latest configuration known to the sender. */
   readonly configurationIndex: number;
+  readonly configurationTerm: number;
   /**
    * The address at which the sender's application can be reached; null if the sender advertises
    * none.
@@ -50,7 +51,7 @@ export interface Hello extends NodeInfo {
 }
 
 /** The fields of a hello that are the same for all receivers. */
-export type LocalNodeInfo = Omit<NodeInfo, 'to' | 'configurationIndex'>;
+export type LocalNodeInfo = Omit<NodeInfo, 'to' | 'configurationIndex' | 'configurationTerm'>;
 
 /**
  * The address that a node gave in a hello. Of two addresses, the one with the higher boot count is
@@ -80,6 +81,7 @@ export class Roster {
    * The log index of the latest configuration; null while this node is waiting to join a cluster.
    */
   #configurationIndex: number | null = null;
+  #configurationTerm = 0;
   #peers: ReadonlyMap<NodeId, string> = new Map();
   /**
    * Whether this node's address differs from the one recorded for it in the log. If so, the
@@ -103,7 +105,7 @@ export class Roster {
     this.#configuredAddresses = configured;
   }
 
-  setPeers(members: readonly Peer[], configurationIndex: number | null): void {
+  setPeers(members: readonly Peer[], configurationIndex: number | null, configurationTerm = 0): void {
     const { from: localId, address: localAddress } = this.#self;
     const addresses = new Map(members.map(({ id, address }) => [id, address]));
     this.#hasMoved = addresses.get(localId) !== localAddress;
@@ -115,11 +117,17 @@ export class Roster {
       }
     }
     this.#configurationIndex = configurationIndex;
+    this.#configurationTerm = configurationTerm;
     this.#evictUnknownNodes();
   }
 
   infoFor(to: NodeId): NodeInfo {
-    return { ...this.#self, to, configurationIndex: this.#configurationIndex ?? 0 };
+    return {
+      ...this.#self,
+      to,
+      configurationIndex: this.#configurationIndex ?? 0,
+      configurationTerm: this.#configurationTerm,
+    };
   }
 
   /** Returns a rejection if the hello is meant for a different node or cluster. */
@@ -241,8 +249,16 @@ export class Roster {
     return addresses;
   }
 
-  #isAllowed({ from, configurationIndex }: NodeInfo): boolean {
-    return this.#peers.has(from) || configurationIndex > (this.#configurationIndex ?? 0);
+  /**
+   * Configurations are compared as logs are in an election. The index alone would not do: a deposed
+   * leader may have left this node an uncommitted configuration far beyond the cluster's log.
+   */
+  #isAllowed({ from, configurationIndex, configurationTerm }: NodeInfo): boolean {
+    const isNewer =
+      configurationTerm === this.#configurationTerm
+        ? configurationIndex > (this.#configurationIndex ?? 0)
+        : configurationTerm > this.#configurationTerm;
+    return this.#peers.has(from) || isNewer;
   }
 
   /** Forgets all non-members but the newest `maxUnknownNodes`. */

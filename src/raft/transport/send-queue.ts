@@ -12,9 +12,15 @@ const framesPerWrite = 1000;
 /** How long a link must be saturated before a notice is issued, in milliseconds. */
 const saturationNoticeMs = 5000;
 
+export interface QueuedFrame {
+  bytes: Uint8Array;
+  /** Returns the bytes that are still to be sent, or null for none. See `Transport.send`. */
+  readonly revise: ((bytes: Uint8Array) => Uint8Array | null) | undefined;
+}
+
 /** A FIFO queue of frames, and their total size in bytes. */
 interface Lane {
-  readonly frames: Uint8Array[];
+  readonly frames: QueuedFrame[];
   bytes: number;
 }
 
@@ -87,15 +93,15 @@ export class SendQueue {
    * Queues a frame. Returns false if there is no room. `bufferedBytes` is what the connection has
    * accepted but not yet sent.
    */
-  add(frame: Uint8Array, isUrgent: boolean, bufferedBytes: number): boolean {
+  add(frame: QueuedFrame, isUrgent: boolean, bufferedBytes: number): boolean {
     const lane = isUrgent ? this.#urgent : this.#ordered;
     const waitingBytes = lane.bytes + bufferedBytes;
     // If nothing is queued, accept a frame of any length.
-    if (waitingBytes > 0 && waitingBytes + frame.length > maxQueuedBytes) {
+    if (waitingBytes > 0 && waitingBytes + frame.bytes.length > maxQueuedBytes) {
       return false;
     }
     lane.frames.push(frame);
-    lane.bytes += frame.length;
+    lane.bytes += frame.bytes.length;
     return true;
   }
 
@@ -110,12 +116,10 @@ export class SendQueue {
     const isBacklogged = this.isBacklogged;
 
     // All urgent frames go first.
-    const urgent = this.#urgent.frames;
-    while (urgent.length > framesPerWrite) {
-      writes.push(urgent.splice(0, framesPerWrite));
+    let batch = this.#takeUrgent();
+    while (batch.length > framesPerWrite) {
+      writes.push(batch.splice(0, framesPerWrite));
     }
-    let batch = urgent.splice(0);
-    this.#urgent.bytes = 0;
 
     // Ordered frames follow until the window is full, with pings whose pongs will reopen it.
     let sentFrames = 0;
@@ -128,7 +132,11 @@ export class SendQueue {
       if (sentFrames === frames.length || isWindowFull) {
         break;
       }
-      const frame = present(frames[sentFrames], 'the send queue must not be empty');
+      const frame = this.#reviseHead(present(frames[sentFrames], 'the send queue must not be empty'));
+      if (frame === null) {
+        sentFrames++;
+        continue;
+      }
       const maxBytes = isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length;
       batch.push(...this.#nextPart(frame, maxBytes));
       // The offset wraps to 0 with the last byte of a frame.
@@ -145,6 +153,34 @@ export class SendQueue {
       writes.push(batch);
     }
     return writes;
+  }
+
+  #takeUrgent(): Uint8Array[] {
+    const taken: Uint8Array[] = [];
+    for (const { bytes, revise } of this.#urgent.frames) {
+      const revised = revise === undefined ? bytes : revise(bytes);
+      if (revised !== null) {
+        taken.push(revised);
+      }
+    }
+    this.#urgent.frames.length = 0;
+    this.#urgent.bytes = 0;
+    return taken;
+  }
+
+  /**
+   * Returns the bytes of the first ordered frame, or null if it is withdrawn. A frame that changes
+   * starts over, and the peer never completes the fragments that it has of the old one.
+   */
+  #reviseHead(head: QueuedFrame): Uint8Array | null {
+    const { bytes, revise } = head;
+    const revised = revise === undefined ? bytes : revise(bytes);
+    if (revised !== bytes) {
+      this.#ordered.bytes += (revised?.length ?? 0) - (bytes.length - this.#headOffset);
+      this.#headOffset = 0;
+      head.bytes = revised ?? bytes;
+    }
+    return revised;
   }
 
   /** Returns the whole frame if it fits in `maxBytes`, and its next fragment otherwise. */

@@ -10,10 +10,11 @@ export interface Transport {
   start(events: TransportEvents, done: Callback<void>): void;
   /**
    * Sets the members, which may include this node. `configurationIndex` is the log index of their
-   * configuration, or null while this node is waiting to join a cluster. Non-members are refused
-   * unless they know a newer configuration. May be called before `start`.
+   * configuration, or null while this node is waiting to join a cluster. `configurationTerm` is the
+   * term of that entry, by default 0 as for the initial members. Non-members are refused unless
+   * they know a newer configuration. May be called before `start`.
    */
-  setPeers(peers: readonly Peer[], configurationIndex: number | null): void;
+  setPeers(peers: readonly Peer[], configurationIndex: number | null, configurationTerm?: number): void;
   /**
    * Permanently records the id of the cluster's log. From then on, this node refuses nodes with a
    * different log id. Call this once the node has committed entries.
@@ -22,8 +23,13 @@ export interface Transport {
    * in which case the id announced by `leader` is used. Returns whether the log id is now known.
    */
   joinLog(logId: number | null, leader: NodeId | null): boolean;
-  /** Sends a message, or drops it if the other node is neither a peer nor connected to this one. */
-  send(to: NodeId, message: Message): void;
+  /**
+   * Sends a message, or drops it if the other node is neither a peer nor connected to this one.
+   *
+   * A transport that queues the message must call `revise` before it leaves the queue. That returns
+   * the same message, a shorter one to send in its place, or null if it must no longer be sent.
+   */
+  send(to: NodeId, message: Message, revise?: (queued: Message) => Message | null): void;
   /**
    * The connected peers for which messages are waiting for bandwidth. Only urgent messages reach
    * them promptly.

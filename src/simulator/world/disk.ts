@@ -153,9 +153,9 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       return inode instanceof StoredDirectory ? inode.list() : [];
     },
     copy: () => {
- const image = root.toImage();
- return () => root.restore(image);
-},
+      const image = root.toImage();
+      return () => root.restore(image);
+    },
     counters: () => ({ ...scheduler.counters, ...damage, refused: { ...scheduler.errorCounts } }),
     isWaitingForSlowCall: () => scheduler.isWaitingForSlowCall(),
     isInjectedError: (error) => scheduler.isInjectedError(error),

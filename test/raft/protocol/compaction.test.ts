@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { catchUpIndexes, snapshotOf } from '../../../src/raft/protocol/snapshots.ts';
 import { ProtocolCluster } from './cluster.ts';
 import { beat, broadcastMany, counted, led, three } from './scenes.ts';
-import { members } from './setup.ts';
+import { forcedChange, members } from './setup.ts';
 
 describe('compaction (section 7)', () => {
   it('drops the log only once the snapshot is durable', () => {
@@ -93,7 +93,7 @@ describe('compaction (section 7)', () => {
   it('stores the committed configuration in the snapshot, not a later one', () => {
     const cluster = led(three, { joining: ['d'] });
     broadcastMany(cluster, 'a', 2);
-    cluster.request('a', 100, { type: 'change-membership', members: members(...three, ['d', 'learner']) });
+    cluster.request('a', 100, forcedChange(members(...three, ['d', 'learner'])));
     expect(snapshotOf(cluster.state('a'))?.configuration).toEqual(members(...three));
     cluster.settle();
     expect(snapshotOf(cluster.state('a'))?.configuration).toEqual(members(...three, ['d', 'learner']));
@@ -105,7 +105,7 @@ describe('compaction (section 7)', () => {
     cluster.timeout('a');
     cluster.settle();
     broadcastMany(cluster, 'a', 20);
-    cluster.request('a', 100, { type: 'change-membership', members: members('a', 'd') });
+    cluster.request('a', 100, forcedChange(members('a', 'd')));
     for (let i = 0; i < 200 && cluster.state('d').commitIndex < 6; i++) {
       for (const name of ['a', 'd']) {
         cluster.sync(name);

@@ -4,7 +4,7 @@ import type { NodeId } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolCluster } from './cluster.ts';
 import { describeConfiguration } from './invariants.ts';
 import { broadcastMany, counted, deliverOne, five, inFlight, led, roleOf, three } from './scenes.ts';
-import { cautious, members } from './setup.ts';
+import { cautious, forcedChange, members } from './setup.ts';
 
 function latest(cluster: ProtocolCluster, name: NodeId): string {
   return describeConfiguration(latestConfiguration(cluster.state(name)));
@@ -30,7 +30,7 @@ describe('a leader that is removed', () => {
   it('completes the change without its own vote, steps down, and names the next leader', () => {
     const cluster = led(three, { config: cautious });
     broadcastMany(cluster, 'a', 3);
-    cluster.request('a', 100, { type: 'change-membership', members: members('b', 'c') });
+    cluster.request('a', 100, forcedChange(members('b', 'c')));
     const handedOver = counted(cluster, 'timeout-now', () => cluster.settle());
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });
     expect(handedOver).toBe(1);
@@ -43,7 +43,7 @@ describe('a leader that is removed', () => {
 
   it('does not commit the new configuration by itself', () => {
     const cluster = led(three);
-    cluster.request('a', 100, { type: 'change-membership', members: members('b', 'c') });
+    cluster.request('a', 100, forcedChange(members('b', 'c')));
     until(cluster, 'a', 'b c');
     cluster.sync('a');
     cluster.drop(({ to }) => to === 'c');
@@ -61,7 +61,7 @@ describe('a leader that is removed', () => {
 
   it('may become a learner instead', () => {
     const cluster = led(three, { config: cautious });
-    cluster.request('a', 100, { type: 'change-membership', members: members(['a', 'learner'], 'b', 'c') });
+    cluster.request('a', 100, forcedChange(members(['a', 'learner'], 'b', 'c')));
     cluster.pass(1000);
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });
     expect(['b', 'c']).toContain(cluster.leader);
@@ -74,7 +74,7 @@ describe('a leader that is removed', () => {
 describe('a new leader', () => {
   it('completes a joint configuration of another leader', () => {
     const cluster = led(three, { joining: ['d', 'e'] });
-    cluster.request('a', 100, { type: 'change-membership', members: members('a', 'd', 'e') });
+    cluster.request('a', 100, forcedChange(members('a', 'd', 'e')));
     until(cluster, 'b', 'a b:outgoing c:outgoing d:incoming e:incoming');
     cluster.crash('a');
     cluster.drop(() => true);
@@ -95,7 +95,7 @@ describe('a new leader', () => {
 
   it('drops a joint configuration that only the old leader had', () => {
     const cluster = led(three, { joining: ['d'] });
-    cluster.request('a', 100, { type: 'change-membership', members: members('a', 'b') });
+    cluster.request('a', 100, forcedChange(members('a', 'b')));
     expect(latest(cluster, 'a')).toBe('a b c:outgoing');
     cluster.drop(() => true);
     cluster.timeout('c');
@@ -113,7 +113,7 @@ describe('a new leader', () => {
    */
   it('may be a node that the latest configuration in its own log removes', () => {
     const cluster = led(['a', 'b'], { joining: ['d'] });
-    cluster.request('a', 100, { type: 'change-membership', members: members('d') });
+    cluster.request('a', 100, forcedChange(members('d')));
     until(cluster, 'a', 'd');
     cluster.sync('a');
     cluster.crash('a');
@@ -136,7 +136,7 @@ describe('a new leader', () => {
 describe('a node that was removed', () => {
   it('does not disturb the cluster: its pre-votes fail, and no term changes', () => {
     const cluster = led(five, { config: cautious });
-    cluster.request('a', 100, { type: 'change-membership', members: members(...three) });
+    cluster.request('a', 100, forcedChange(members(...three)));
     cluster.settle();
     const { term } = cluster.state('a');
     cluster.pass(3000);
@@ -147,7 +147,7 @@ describe('a node that was removed', () => {
 
   it('does not disturb the cluster without pre-votes either, while the others hear from their leader', () => {
     const cluster = led(five, { config: { checkQuorum: true } });
-    cluster.request('a', 100, { type: 'change-membership', members: members(...three) });
+    cluster.request('a', 100, forcedChange(members(...three)));
     cluster.settle();
     cluster.pass(3000);
     expect(cluster.leader).toBe('a');
@@ -157,10 +157,10 @@ describe('a node that was removed', () => {
 
   it('is a member again once it is added again', () => {
     const cluster = led(three, { config: cautious });
-    cluster.request('a', 100, { type: 'change-membership', members: members('a', 'b') });
+    cluster.request('a', 100, forcedChange(members('a', 'b')));
     cluster.pass(500);
     broadcastMany(cluster, 'a', 5);
-    cluster.request('a', 200, { type: 'change-membership', members: members(...three) });
+    cluster.request('a', 200, forcedChange(members(...three)));
     cluster.pass(500);
     expect(cluster.answers.get(200)).toMatchObject({ ok: true });
     expect(cluster.delivered('c')).toEqual(cluster.delivered('a'));

@@ -4,12 +4,12 @@ import type { Configuration, NodeId } from '../../../src/raft/protocol/messages.
 import { ProtocolCluster } from './cluster.ts';
 import { describeConfiguration } from './invariants.ts';
 import { beat, broadcastMany, five, led, roleOf, three } from './scenes.ts';
-import { cautious, entriesOf, members } from './setup.ts';
+import { cautious, entriesOf, forcedChange, members } from './setup.ts';
 
 const joining = ['d', 'e', 'f'];
 
 function change(cluster: ProtocolCluster, name: NodeId, requestId: number, target: Configuration): void {
-  cluster.request(name, requestId, { type: 'change-membership', members: target });
+  cluster.request(name, requestId, forcedChange(target));
 }
 
 /** All configurations in a log, in its order. */
@@ -137,11 +137,15 @@ describe('joint consensus (section 6)', () => {
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });
   });
 
-  it('answers at once if there is nothing to change', () => {
+  it('rejects a delayed request after a later one, even if that has changed nothing', () => {
     const cluster = led(three);
+    const delayed = { ...forcedChange(members('a', 'b')), readIndex: cluster.state('a').commitIndex };
     change(cluster, 'a', 100, members(...three));
+    cluster.settle();
+    cluster.request('a', 101, delayed);
+    expect(cluster.answers.get(101)).toEqual({ ok: false, code: 'membership-changed', definite: true });
     expect(cluster.answers.get(100)).toMatchObject({ ok: true });
-    expect(configurationsOf(cluster, 'a')).toEqual([]);
+    expect(configurationsOf(cluster, 'a')).toEqual(['a b c']);
   });
 });
 

@@ -4,7 +4,7 @@ import type { Configuration, MemberRole, NodeId, SessionStamp } from '../../../s
 import type { ProtocolConfig } from '../../../src/raft/protocol/state.ts';
 import { ProtocolCluster } from './cluster.ts';
 import { check } from './invariants.ts';
-import { type ClusterOptions, members } from './setup.ts';
+import { type ClusterOptions, forcedChange, members } from './setup.ts';
 
 /** The possible events and their weights. */
 const frequencies = {
@@ -293,7 +293,10 @@ export class Player {
       const role = roles[Math.floor(pick / 4 ** at) % 4] ?? null;
       return role === null ? [] : [[id, role] as const];
     });
-    this.cluster.request(name, ++this.#request, { type: 'change-membership', members: members(...listed) });
+    this.cluster.request(name, ++this.#request, {
+      ...forcedChange(members(...listed)),
+      force: this.#request % 2 === 0,
+    });
   }
 
   #cut(pick: number): void {

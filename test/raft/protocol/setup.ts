@@ -56,3 +56,8 @@ export function members(...listed: readonly (NodeId | readonly [NodeId, MemberRo
     .map(([id, role]) => ({ id, address: `${id}:1`, role }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
+
+/** A membership change without a precondition or a roll call, as in the paper. */
+export function forcedChange(target: Configuration) {
+  return { type: 'change-membership', members: target, readIndex: null, force: true } as const;
+}

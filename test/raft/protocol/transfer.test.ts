@@ -3,7 +3,7 @@ import { present } from '../../../src/base/assert.ts';
 import type { NodeId } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolCluster } from './cluster.ts';
 import { beat, broadcastMany, counted, deliverOne, five, inFlight, led, roleOf, three } from './scenes.ts';
-import { cautious, members } from './setup.ts';
+import { cautious, forcedChange, members } from './setup.ts';
 
 function transfer(cluster: ProtocolCluster, name: NodeId, requestId: number, to: NodeId): void {
   cluster.request(name, requestId, { type: 'transfer-leadership', to });
@@ -62,7 +62,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
 
   it('to one node only, if the leader is being removed as well', () => {
     const cluster = led(three, { config: cautious });
-    cluster.request('a', 1, { type: 'change-membership', members: members('b', 'c') });
+    cluster.request('a', 1, forcedChange(members('b', 'c')));
     transfer(cluster, 'a', 100, 'c');
     expect(counted(cluster, 'timeout-now', () => cluster.settle())).toBe(1);
     expect(cluster.state('a').term).toBeLessThanOrEqual(2);
@@ -71,7 +71,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
 
   it('without a membership change appending an entry that the target lacks', () => {
     const cluster = led(three, { config: cautious, joining: ['d'] });
-    cluster.request('a', 1, { type: 'change-membership', members: members('a', 'b', 'c', 'd') });
+    cluster.request('a', 1, forcedChange(members('a', 'b', 'c', 'd')));
     cluster.settle(['d']);
     transfer(cluster, 'a', 100, 'c');
     const reported = cluster.network.splice(0);
@@ -128,7 +128,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     cluster.broadcast('a', 3);
     cluster.broadcast('b', 4);
     transfer(cluster, 'a', 5, 'b');
-    cluster.request('a', 6, { type: 'change-membership', members: members('a', 'b') });
+    cluster.request('a', 6, forcedChange(members('a', 'b')));
     for (const id of [3, 5, 6]) {
       expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'transferring', definite: true });
     }
@@ -140,7 +140,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
 
   it('not to a learner or an unknown node; a transfer to the leader itself succeeds at once', () => {
     const cluster = led(three, { joining: ['d'] });
-    cluster.request('a', 1, { type: 'change-membership', members: members(...three, ['d', 'learner']) });
+    cluster.request('a', 1, forcedChange(members(...three, ['d', 'learner'])));
     cluster.settle();
     transfer(cluster, 'a', 2, 'd');
     transfer(cluster, 'a', 3, 'x');

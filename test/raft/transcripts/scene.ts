@@ -2,7 +2,7 @@ import { present } from '../../../src/base/assert.ts';
 import type { MemberRole, NodeId, Request } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig } from '../../../src/raft/protocol/state.ts';
 import { type Envelope, ProtocolCluster } from '../protocol/cluster.ts';
-import { members } from '../protocol/setup.ts';
+import { forcedChange, members } from '../protocol/setup.ts';
 import { formatEnvelope, formatMember, formatMembership, formatReply } from './format.ts';
 
 type Command = (args: readonly string[]) => readonly string[] | undefined;
@@ -63,7 +63,7 @@ export class Scene {
     transfer: ([name = '', to = '']) => this.#request(name, `transfer to ${to}`, { type: 'transfer-leadership', to }),
     change: ([name = '', ...args]) => {
       const target = members(...args.map(memberOf));
-      return this.#request(name, `change to ${args.join(' ')}`, { type: 'change-membership', members: target });
+      return this.#request(name, `change to ${args.join(' ')}`, forcedChange(target));
     },
 
     // Queries.

@@ -1,0 +1,98 @@
+// A membership change is a compare-and-set. The caller's node reads the members linearizably, and a
+// *plan* derives the future members from them. The leader accepts those only if no configuration
+// has followed the read. Otherwise the node reads and plans again.
+
+import { type Clock, nowMs, sleep } from '../../base/ports/clock.ts';
+import { errorFromReply, RaftError } from '../errors.ts';
+import { finalConfiguration, sameConfiguration, sortById, withLearners } from '../protocol/configuration.ts';
+import type { Configuration, Member, NodeId, Request } from '../protocol/messages.ts';
+import type { State } from '../protocol/state.ts';
+import { type ClusterCondition, membershipCondition } from './goals.ts';
+
+/** Returns the future members, sorted by name. Throws a definite `RaftError` to refuse. */
+export type MembershipPlan = (current: Configuration) => Configuration;
+
+export function planAddition(added: Member): MembershipPlan {
+  return (current) => {
+    // An earlier attempt may have added the node already, perhaps only as a learner.
+    const isAdded = ({ id, address, role }: Member) =>
+      id === added.id && address === added.address && (role === added.role || role === 'learner');
+    const others = current.filter((member) => !isAdded(member));
+    const rival = others.find(({ id, address }) => id === added.id || address === added.address);
+    if (rival !== undefined) {
+      throw new RaftError('bad-membership', `${rival.id} at ${rival.address} is already a ${rival.role}`, true);
+    }
+    return sortById([...others, added]);
+  };
+}
+
+export function planRole(id: NodeId, role: 'voter' | 'learner'): MembershipPlan {
+  return (current) => {
+    if (!current.some((member) => member.id === id)) {
+      throw new RaftError('bad-membership', `${id} is not a member`, true);
+    }
+    return current.map((member) => (member.id === id ? { ...member, role } : member));
+  };
+}
+
+export function planRemoval(id: NodeId): MembershipPlan {
+  return (current) => current.filter((member) => member.id !== id);
+}
+
+export function planReplacement(expected: Configuration, target: Configuration): MembershipPlan {
+  // An earlier attempt may have added the learners, or completed the change.
+  const start = finalConfiguration(sortById(expected));
+  const accepted = [start, withLearners(start, target), target];
+  return (current) => {
+    if (!accepted.some((members) => sameConfiguration(members, current))) {
+      throw errorFromReply({ ok: false, code: 'membership-changed', definite: true });
+    }
+    return target;
+  };
+}
+
+interface ChangeDeps {
+  readonly clock: Clock;
+  readonly timeScale: number;
+  readonly member: {
+    read(timeoutMs: number): Promise<unknown>;
+    changeCluster(request: Request, condition: ClusterCondition, timeoutMs: number): Promise<void>;
+  };
+  readonly state: () => State;
+}
+
+const conflictCodes = ['change-in-progress', 'membership-changed'];
+const retryDelayMs = 50;
+
+/** Carries out a plan, after any other changes that are in progress. */
+export async function changeMembers(
+  { clock, timeScale, member, state }: ChangeDeps,
+  plan: MembershipPlan,
+  { timeoutMs, force }: { readonly timeoutMs: number; readonly force: boolean },
+): Promise<void> {
+  const deadlineMs = nowMs(clock) + timeoutMs;
+  const remainingMs = () => Math.max(0, deadlineMs - nowMs(clock));
+  const delayMs = retryDelayMs * timeScale;
+
+  for (;;) {
+    await member.read(remainingMs()).catch(({ code, message, remedy, cause }: RaftError) => {
+      // The error is definite, because the change has not been sent.
+      throw new RaftError(code, message, true, { remedy, cause });
+    });
+    const { commitIndex: readIndex, configurations } = state();
+    const current = finalConfiguration(configurations[0]!.configuration);
+    const members = plan(current);
+
+    try {
+      const request = { type: 'change-membership', members, readIndex, force } as const;
+      return await member.changeCluster(request, membershipCondition(current, members), remainingMs());
+    } catch (error) {
+      const isConflict = error instanceof RaftError && conflictCodes.includes(error.code);
+      // An attempt at the last moment would turn this definite error into a timeout.
+      if (!isConflict || remainingMs() < 2 * delayMs) {
+        throw error;
+      }
+    }
+    await sleep(clock, delayMs);
+  }
+}
