@@ -13,8 +13,8 @@ import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
-import { differingMembers, type MembershipCall } from '../program/members.ts';
-import type { ProtocolObserver } from '../program/node-observer.ts';
+import { differingMembers } from '../program/members.ts';
+import type { MembershipCall, ProtocolObserver } from '../program/node-observer.ts';
 
 interface TrackedCall extends MembershipCall {
   wasFulfilled: boolean;

@@ -8,15 +8,7 @@ import { toConfiguration } from '../../raft/member.ts';
 import { finalConfiguration, sameConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
 import { type ApiContext, okResponse, type Route } from './api-context.ts';
-
-/** A call of the library that changes the membership. */
-export interface MembershipCall {
-  /** The members that the caller has seen, and those that it wants. */
-  readonly seen: Configuration;
-  readonly target: Configuration;
-  /** The only member that the call is about, or null if it replaces the whole set. */
-  readonly member: NodeId | null;
-}
+import type { MembershipCall } from './node-observer.ts';
 
 /** Responds once the cluster has the requested members. */
 export const changeMembers: Route = async (context, { body }) => {

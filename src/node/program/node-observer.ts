@@ -4,8 +4,8 @@ import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftError } from '../../raft/errors.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
+import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { MembershipCall } from './members.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
 export interface NodeObserver extends CallObserver {
@@ -46,6 +46,15 @@ export interface ProtocolObserver extends DriverTrace {
    * its own database.
    */
   onPersisted(position: number): void;
+}
+
+/** A call of the library that changes the membership. */
+export interface MembershipCall {
+  /** The members that the caller has seen, and those that it wants. */
+  readonly seen: Configuration;
+  readonly target: Configuration;
+  /** The only member that the call is about, or null if it replaces the whole set. */
+  readonly member: NodeId | null;
 }
 
 /** Wraps `network` so that `observer` sees the writes to outbound connections. */
