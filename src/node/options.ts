@@ -10,12 +10,12 @@ import {
   parsePairs,
 } from '../base/options.ts';
 import { defaultTiming } from '../raft/driver/timers.ts';
-import type { NodeLimits } from '../raft/member.ts';
 import type { SystemOption } from '../system/definition.ts';
 import type { RunConditions, SystemOptions } from '../system/tuning.ts';
 import { plantedBug, plantedBugs } from './program/bugs.ts';
 import {
   applications,
+  type Limits,
   limitsFromText,
   maxPaddingBytes,
   type NodeSettings,
@@ -43,7 +43,8 @@ export const raftOptions = {
     default: 'none',
   },
   application: {
-    summary: 'the Raft library API to test: an in-memory state machine, an on-disk one with sessions, or deliveries()',
+    summary:
+      'the Raft library API to test: an in-memory state machine, an on-disk one with sessions, deliveries(), leader-only jobs, or backups',
     default: 'memory',
     values: applications,
   },
@@ -94,7 +95,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
   };
 }
 
-function parseLimits(text: string): Partial<NodeLimits> {
+function parseLimits(text: string): Partial<Limits> {
   parsePairs('--option limits', text.split(','));
   try {
     return limitsFromText(text);

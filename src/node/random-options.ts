@@ -3,10 +3,9 @@
 // own fork of the generator, so that changing one choice does not shift the others' random numbers.
 
 import type { Random } from '../base/random.ts';
-import type { NodeLimits } from '../raft/member.ts';
 import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
 import { raftSettings } from './options.ts';
-import { type ApplicationKind, formatLimits } from './program/settings.ts';
+import { type ApplicationKind, formatLimits, type Limits } from './program/settings.ts';
 
 type Nemeses = SwarmRunInfo['nemeses'];
 
@@ -86,7 +85,18 @@ function hasDenseFaults(nemeses: Nemeses): boolean {
   return nemeses.some(({ options: { every } }) => every === 'dense');
 }
 
-const weightedApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memory', 'disk', 'deliveries'];
+const weightedApplications: readonly ApplicationKind[] = [
+  'memory',
+  'memory',
+  'memory',
+  'leader',
+  'leader',
+  'backups',
+  'disk',
+  'disk',
+  'deliveries',
+  'deliveries',
+];
 
 /** The limits for padding, each with the number of messages up to which a run stays fast. */
 const paddingLimits = [
@@ -148,7 +158,7 @@ function randomLimits(
   { nemeses, workload, inFlight }: SwarmRunInfo,
   application: ApplicationKind,
   paddingBytes: number,
-): Partial<NodeLimits> {
+): Partial<Limits> {
   if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') {
     return {};
   }

@@ -19,7 +19,7 @@ import {
 } from './config.ts';
 import { defaultTiming, type Timing } from './driver/timers.ts';
 import { RaftError } from './errors.ts';
-import type { Configuration, Member, NodeId, SessionStamp } from './protocol/messages.ts';
+import type { Configuration, Member, NodeId, SessionLimits, SessionStamp } from './protocol/messages.ts';
 
 const configKeys = [
   'peers',
@@ -32,6 +32,7 @@ const configKeys = [
   'join',
   'stateMachine',
   'compaction',
+  'sessions',
   'requestTimeoutMs',
   'secret',
   'tls',
@@ -80,6 +81,7 @@ export function resolveConfig(config: RaftConfig) {
     listen: parseAddressOption('listen', config.listen ?? address),
     clientAddress: config.clientAddress ?? null,
     compaction: resolveCompaction(config.compaction),
+    sessions: resolveSessionLimits(config.sessions),
     secret: resolveSecret(config),
     tls: config.tls === undefined ? null : loadTls(config.tls),
     leaseClockDrift: resolveDrift(config.leaseClockDrift ?? null, timing),
@@ -315,6 +317,27 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
     checkInteger('compaction.keptBytes', keptBytes, { min: 0 });
   }
   return compaction;
+}
+
+/**
+ * Each chunk of a snapshot carries the sessions, and must fit in a peer's send queue. A message
+ * takes 16 bytes there, and a session about twice as many.
+ */
+const maxSessionSlots = 250_000;
+
+function resolveSessionLimits(limits: Partial<SessionLimits> = {}): SessionLimits {
+  checkKeys('sessions', limits, ['maxSessions', 'maxPendingMessages']);
+  const { maxSessions = 1000, maxPendingMessages = 100 } = limits;
+  checkInteger('sessions.maxSessions', maxSessions, { min: 1 });
+  checkInteger('sessions.maxPendingMessages', maxPendingMessages, { min: 1 });
+  if (maxSessions * (maxPendingMessages + 2) > maxSessionSlots) {
+    throw badConfig(
+      'sessions',
+      `too large for a snapshot: ${maxSessions} sessions with ${maxPendingMessages} pending messages each`,
+      `Keep maxSessions * (maxPendingMessages + 2) at or below ${maxSessionSlots}.`,
+    );
+  }
+  return { maxSessions, maxPendingMessages };
 }
 
 function checkInteger(option: string, value: unknown, { min }: { readonly min: number }): void {

@@ -3,7 +3,7 @@ import type { TlsOptions } from '../base/ports/network.ts';
 import type { DeliveredMessage } from './deliveries.ts';
 import type { Timing } from './driver/timers.ts';
 import type { NoticeCode } from './notices.ts';
-import type { NodeId } from './protocol/messages.ts';
+import type { NodeId, SessionLimits } from './protocol/messages.ts';
 
 export interface RaftConfig<Result = unknown> {
   /**
@@ -53,6 +53,12 @@ export interface RaftConfig<Result = unknown> {
    * to `defaultCompaction`. Set to null to disable snapshots.
    */
   readonly compaction?: Compaction | null;
+  /**
+   * The limits for the sessions that this node opens: by default 1,000 sessions with 100 pending
+   * messages each. They may differ between nodes and starts. Every snapshot lists the sessions, so
+   * `maxSessions * (maxPendingMessages + 2)` must be at most 250,000.
+   */
+  readonly sessions?: Partial<SessionLimits>;
   /** The default request timeout in milliseconds. Defaults to 10 seconds. */
   readonly requestTimeoutMs?: number;
   /**
@@ -175,7 +181,8 @@ export interface StateMachine<Result = unknown> {
   /**
    * Applies a message. Called once per message, in order. Must not return a promise. If the message
    * was broadcast on this node, the result is returned to the caller of `Raft.apply` or
-   * `Session.apply`.
+   * `Session.apply`. The result of a session's message is kept for retries, so it must be plain
+   * data: primitives, arrays, plain objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`.
    */
   apply(message: DeliveredMessage): Result;
   /** Returns the entire state. The returned bytes must not be modified afterward. */
@@ -210,6 +217,13 @@ export interface StreamedStateMachine<Result = unknown> {
    * different log. Until that is checked, no other method is called, and reads and broadcasts wait.
    */
   storedPosition?(): number | StoredPosition;
+  /**
+   * Returns what `apply` returned for a stored message, or undefined if that is not known. Called
+   * in place of `apply` for the messages of sessions that a restart skips. Without it, their
+   * retries may reject with `result-unknown`. At each call of `snapshot`, the results from before
+   * this process's previous call can be deleted.
+   */
+  storedResult?(position: number): Result | undefined;
 }
 
 /** The position of the last message that a state machine has persisted in its own storage. */

@@ -9,6 +9,7 @@ export interface DeliveredMessage {
    * The message's position, which is the same on all nodes. Positions start at 1 and have no gaps.
    */
   readonly position: number;
+  /** A copy with a buffer of its own, on every node. The receiver may keep or modify it. */
   readonly payload: Uint8Array;
 }
 
@@ -121,7 +122,7 @@ export class Deliveries {
       return null;
     }
     if (position >= this.#retained.first) {
-      return { position, payload: this.#retained.get(position).payload };
+      return { position, payload: new Uint8Array(this.#retained.get(position).payload) };
     }
     const first = `the first available position is ${this.#retained.first}`;
     throw new RaftError('compacted', `message ${position} was compacted: ${first}`, true);

@@ -109,7 +109,7 @@ const replyMessages: Record<RequestErrorCode, string> = {
     'a majority of the future voters does not respond, so the change would stop the cluster; the voters have not changed',
   'not-caught-up':
     'a new member did not catch up (see its `onNotice` output); it remains a learner, and the voters have not changed',
-  'session-expired': 'the session was evicted; it is unknown whether the message was delivered',
+  'session-expired': 'the session was evicted, or lost in a restore; it is unknown whether the message was delivered',
   'already-acknowledged': 'the session already acknowledged this message and no longer stores its position',
   deposed: 'this node is no longer the leader of the term in which the task started',
 };

@@ -1,4 +1,5 @@
 import { type Clock, nowMs } from '../base/ports/clock.ts';
+import { decodePlainData } from './codec/plain-data.ts';
 import type { AnyStateMachine, StoredPosition } from './config.ts';
 import { Deliveries } from './deliveries.ts';
 import type { Application } from './driver/application-queue.ts';
@@ -6,6 +7,7 @@ import { GuardedStateMachine } from './driver/guarded-state-machine.ts';
 import { RaftError } from './errors.ts';
 import type { Delivery } from './protocol/events.ts';
 import { Waiters } from './requests/waiters.ts';
+import { SessionResults } from './session-results.ts';
 
 /** The result of applying a message on the node that broadcast it. */
 export interface AppliedMessage<Result> {
@@ -20,6 +22,7 @@ export interface AppliedMessage<Result> {
  */
 export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
+  readonly sessionResults = new SessionResults();
   readonly restoreFrom?: NonNullable<Application['restoreFrom']>;
   readonly #clock: Clock;
   readonly #machine: GuardedStateMachine<Result> | null;
@@ -33,6 +36,8 @@ export class LocalApplication<Result> implements Application {
    */
   #trimmedPosition = 0;
   #endError: RaftError | null = null;
+  /** False during a streamed restore, and after a failure, which may have interrupted a change. */
+  #isStateWhole = true;
   /**
    * The broadcasts whose callers are waiting for the state machine's result, oldest first.
    * `startPosition` is the position of the last applied message when the broadcast began.
@@ -56,9 +61,16 @@ export class LocalApplication<Result> implements Application {
       return;
     }
     this.restoreFrom = async (chunks, position) => {
+      const state = await this.sessionResults.restoreFrom(chunks);
+      // The user may close the state machine's storage as soon as the node has stopped.
+      if (this.#endError !== null) {
+        throw this.#endError;
+      }
       // A state machine whose own storage already has these messages needs no snapshot.
       if (position > this.#stored.position) {
-        await restoreFrom(chunks, position);
+        this.#isStateWhole = false;
+        await restoreFrom(state, position);
+        this.#isStateWhole = true;
       }
       this.#onRestored(position);
     };
@@ -96,9 +108,13 @@ export class LocalApplication<Result> implements Application {
 
       // The state machine stored this message before the restart.
       if (delivery.position <= this.#stored.position) {
+        this.#recallResult(machine, delivery);
         continue;
       }
       const result = machine.apply(delivery);
+      if (delivery.isInSession) {
+        this.sessionResults.add(delivery.position, result);
+      }
       if (this.#calls.size > 0) {
         this.#results.set(delivery.position, result);
       }
@@ -109,12 +125,21 @@ export class LocalApplication<Result> implements Application {
     return count;
   }
 
+  #recallResult(machine: GuardedStateMachine<Result>, { position, isInSession }: Delivery): void {
+    const result = isInSession ? machine.storedResult(position) : undefined;
+    if (result !== undefined) {
+      this.sessionResults.add(position, result);
+    }
+  }
+
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
     // The state machine's own storage already has later messages than the snapshot would declare.
     if (this.position < this.#stored.position) {
       return null;
     }
-    return this.#machine?.snapshot(this.position) ?? this.#emptySnapshotAfterTrim(this.position);
+    return this.#machine === null
+      ? this.#emptySnapshotAfterTrim(this.position)
+      : this.sessionResults.snapshot(this.#machine.snapshot(this.position));
   }
 
   trim(position: number): void {
@@ -143,7 +168,7 @@ export class LocalApplication<Result> implements Application {
   }
 
   restore(data: Uint8Array, position: number): void {
-    this.#machine?.restore(data, position);
+    this.#machine?.restore(this.sessionResults.restore(data), position);
     this.#onRestored(position);
   }
 
@@ -177,10 +202,35 @@ export class LocalApplication<Result> implements Application {
     await this.#waiters.until(poll, { timeoutMs, onTimeout });
   }
 
+  /** Calls `query` as soon as no restore is in progress. A restore only makes the state newer. */
+  async query<Value>(query: (position: number) => Value, timeoutMs: number): Promise<Value> {
+    const deadlineMs = nowMs(this.#clock) + timeoutMs;
+    const onTimeout = () => {
+      throw new RaftError('timeout', 'the read timed out while this node was restoring a snapshot', true);
+    };
+    while (!this.#isStateWhole) {
+      if (this.#endError !== null) {
+        throw this.#endError;
+      }
+      const poll = () => this.#isStateWhole || this.#endError;
+      await this.#waiters.until(poll, { timeoutMs: deadlineMs - nowMs(this.#clock), onTimeout });
+    }
+
+    const value = query(this.position);
+    if (value instanceof Promise) {
+      value.catch(() => {});
+      throw new RaftError('bad-config', 'the function passed to `read` returned a promise', true, {
+        remedy: 'Read the state without `await`, because a restore may begin at any time afterwards.',
+      });
+    }
+    return value;
+  }
+
   /** Broadcasts a message and resolves to the state machine's result. */
   async broadcastAndApply(
     broadcast: (timeoutMs: number) => Promise<number>,
     timeoutMs: number,
+    { isInSession } = { isInSession: false },
   ): Promise<AppliedMessage<Result>> {
     if (this.#machine === null) {
       throw new RaftError('bad-config', '`apply` requires a stateMachine', true, {
@@ -194,17 +244,29 @@ export class LocalApplication<Result> implements Application {
     try {
       const position = await broadcast(timeoutMs);
       await this.waitUntilApplied(position, deadlineMs - nowMs(this.#clock)).catch((error) => {
-        throw unknownResultError(position, error.message, error);
+        // A session keeps the result, so its caller should retry as after any other timeout.
+        throw isInSession ? error.toIndefinite() : unknownResultError(position, error.message, error);
       });
-
-      if (this.#results.has(position)) {
-        return { position, result: this.#results.get(position) as Result };
-      }
-      throw unknownResultError(position, 'it was restored from a snapshot, or it was applied before this call');
+      return { position, result: this.#resultAt(position) };
     } finally {
       this.#calls.delete(call);
       this.#pruneResults();
     }
+  }
+
+  /** Every attempt of a session's message gets the kept copy, so a retry brings no surprise. */
+  #resultAt(position: number): Result {
+    const encoded = this.sessionResults.get(position);
+    if (encoded === null) {
+      throw unknownResultError(position, 'a session keeps only plain data, without functions or class instances');
+    }
+    if (encoded !== undefined) {
+      return decodePlainData(encoded) as Result;
+    }
+    if (this.#results.has(position)) {
+      return this.#results.get(position) as Result;
+    }
+    throw unknownResultError(position, "this node got it from a snapshot or from the state machine's storage");
   }
 
   /** Forgets the results from before the oldest waiting call, which no caller can need. */
@@ -221,6 +283,7 @@ export class LocalApplication<Result> implements Application {
   /** Rejects all waiting callers with this error, because no more messages will be delivered. */
   end(error: RaftError): void {
     this.#endError ??= error;
+    this.#isStateWhole &&= error.cause === undefined;
     this.deliveries.end(error);
     this.#waiters.check();
   }

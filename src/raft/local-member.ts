@@ -394,6 +394,7 @@ export class LocalMember {
     if (before.logStart !== after.logStart) {
       this.#application.deliveries.dropUpTo(after.logStart.index);
     }
+    this.#application.sessionResults.sessions = after.applied.sessions;
     this.#metrics.onStep(before, after);
     for (const id of detectedRollbacks(before, after)) {
       const problem = `${id} has lost entries that it had acknowledged, and must catch up again`;

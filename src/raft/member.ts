@@ -27,22 +27,11 @@ import { PeerTransport, type PeerTransportSettings } from './transport/peer-tran
  */
 export const defaultMemoryLimitBytes = 64 * 1024 * 1024;
 
-/**
- * A node's limits. Tests lower them so that a light load can reach them.
- *
- * `maxSessions` must be the same on all nodes and must never change. It decides when a session is
- * evicted, and an evicted session's messages are not delivered. Nodes with different values would
- * therefore deliver different messages.
- */
+/** A node's limits. Tests lower them so that a light load can reach them. */
 export interface NodeLimits
   extends Pick<
     ProtocolConfig,
-    | 'maxEntriesPerMessage'
-    | 'maxBytesPerMessage'
-    | 'maxInflightMessages'
-    | 'maxUncommittedBytes'
-    | 'chunkBytes'
-    | 'maxSessions'
+    'maxEntriesPerMessage' | 'maxBytesPerMessage' | 'maxInflightMessages' | 'maxUncommittedBytes' | 'chunkBytes'
   > {
   /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes: number;
@@ -58,7 +47,6 @@ export const defaultLimits: NodeLimits = {
   maxInflightMessages: 16,
   maxUncommittedBytes: 2 * defaultMemoryLimitBytes,
   chunkBytes: 128 * 1024,
-  maxSessions: 1000,
   segmentBytes: defaultSizes.segmentBytes,
   maxUnappliedBytes: 16 * 1024 * 1024,
 };

@@ -11,7 +11,8 @@
 // Committed messages come back through `LocalApplication`. An *index* counts all log entries; a
 // *position* counts only the messages that are delivered to the application.
 
-import type { Clock } from '../base/ports/clock.ts';
+import { present } from '../base/assert.ts';
+import { type Clock, nowMs } from '../base/ports/clock.ts';
 import type { ChangeOptions, Membership, RaftConfig, StopOptions } from './config.ts';
 import {
   checkChangeOptions,
@@ -99,15 +100,19 @@ export class Raft<Result = unknown> {
    *
    * `stamp` is for servers whose own clients hold sessions and number their messages. A message
    * with a given session and sequence number is delivered only once, even if the client sends it
-   * several times or to several nodes.
+   * several times or to several nodes. This node cannot know of the client's other attempts, so
+   * with a stamp, only errors about invalid arguments are `definite`.
    */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: SessionStamp | null = null): Promise<number> {
     const copy = copyPayload(payload);
     if (stamp !== null) {
       checkStamp(stamp);
+      const limitMs = timeoutMs ?? this.#settings.requestTimeoutMs;
+      checkTimeout('timeoutMs', limitMs);
+      return await this.#sendInSession(copy, stamp, limitMs, { mayBeDelivered: true });
     }
     const request = { type: 'broadcast', payload: copy, stamp } as const;
-    const { position } = await this.#request(request, timeoutMs, { isIdempotent: stamp !== null });
+    const { position } = await this.#request(request, timeoutMs, { isIdempotent: false });
     return position;
   }
 
@@ -115,24 +120,26 @@ export class Raft<Result = unknown> {
    * Like `broadcast`, but also waits until this node has applied the message. Resolves to the
    * position and the value returned by the state machine's `apply`.
    *
-   * Rejects with `result-unknown` if the message is committed but this node does not know its
-   * result. This happens if the message was not applied in time, was replaced by a snapshot, or has
-   * the same `stamp` as a message that was already applied. The error includes the `position`.
+   * With a `stamp`, a retry on any node resolves to the first result. Without one, this rejects
+   * with `result-unknown` if the message is committed, but was not applied in time or was replaced
+   * by a snapshot. The error includes the `position`.
    */
   async apply(
     payload: Uint8Array,
     timeoutMs?: number,
     stamp: SessionStamp | null = null,
   ): Promise<AppliedMessage<Result>> {
-    return await this.#broadcastAndApply((remainingMs) => this.broadcast(payload, remainingMs, stamp), timeoutMs);
+    const broadcast = (remainingMs: number) => this.broadcast(payload, remainingMs, stamp);
+    return await this.#broadcastAndApply(broadcast, timeoutMs, stamp !== null);
   }
 
   async #broadcastAndApply(
     broadcast: (remainingMs: number) => Promise<number>,
     timeoutMs: number = this.#settings.requestTimeoutMs,
+    isInSession = false,
   ): Promise<AppliedMessage<Result>> {
     checkTimeout('timeoutMs', timeoutMs);
-    return await this.#application.broadcastAndApply(broadcast, timeoutMs);
+    return await this.#application.broadcastAndApply(broadcast, timeoutMs, { isInSession });
   }
 
   /**
@@ -153,18 +160,35 @@ export class Raft<Result = unknown> {
   async openSession(timeoutMs?: number): Promise<Session<Result>> {
     // This request is safe to retry. At worst, a retry opens an extra session. Nobody uses that
     // session, so it is evicted before the active ones.
-    const { index } = await this.#request({ type: 'open-session' }, timeoutMs, { isIdempotent: true });
-    return new Session(index, {
+    const limits = this.#settings.sessions;
+    const { session } = await this.#request({ type: 'open-session', limits }, timeoutMs, { isIdempotent: true });
+    return new Session(present(session, 'the response must name the new session'), {
       clock: this.#clock,
+      maxPendingMessages: limits.maxPendingMessages,
       defaultTimeoutMs: this.#settings.requestTimeoutMs,
       trackPending: (bytes, wait) => this.#limiter.track(bytes, wait),
-      send: async (payload, stamp, remainingMs) => {
-        const request = { type: 'broadcast', payload, stamp } as const;
-        const { position } = await this.#submit(request, { timeoutMs: remainingMs, isIdempotent: true });
-        return position;
-      },
-      broadcastAndApply: (broadcast, remainingMs) => this.#application.broadcastAndApply(broadcast, remainingMs),
+      send: (payload, stamp, remainingMs, earlier) => this.#sendInSession(payload, stamp, remainingMs, earlier),
+      broadcastAndApply: (broadcast, remainingMs) => this.#broadcastAndApply(broadcast, remainingMs, true),
     });
+  }
+
+  /** See `SessionDeps.send`. */
+  async #sendInSession(
+    payload: Uint8Array,
+    stamp: SessionStamp,
+    timeoutMs: number,
+    { mayBeDelivered }: { readonly mayBeDelivered: boolean },
+  ): Promise<number> {
+    const request = { type: 'broadcast', payload, stamp } as const;
+    const submit = () => this.#member.submit(request, { timeoutMs, isIdempotent: true });
+    const { position } = await this.#observe(request, async () => {
+      try {
+        return await this.#limiter.track(payload.length, submit);
+      } catch (error) {
+        throw mayBeDelivered && error instanceof RaftError ? error.toIndefinite() : error;
+      }
+    });
+    return position;
   }
 
   /**
@@ -208,15 +232,28 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Prepares for a linearizable read. Resolves once this node has delivered every message that was
-   * committed on any node when `read` was called. You can then safely read the local state. The
-   * result is the position of the last delivered message.
+   * A linearizable read. Calls `query` once this node has applied every message that was committed
+   * on any node when `read` was called, and never while a snapshot is being restored. `query` gets
+   * the position of the last applied message, and must not return a promise. Resolves to its
+   * result, or rejects with what it throws or with a `RaftError`.
    */
-  async read(timeoutMs: number = this.#settings.requestTimeoutMs): Promise<number> {
+  read<Value>(query: (position: number) => Value, timeoutMs?: number): Promise<Value>;
+  /**
+   * Reads only the position, for readiness probes and readers of `deliveries`. Do not read a state
+   * machine afterwards, because a restore may have begun by then.
+   */
+  read(timeoutMs?: number): Promise<number>;
+  async read(
+    query?: number | ((position: number) => unknown),
+    timeoutMs: number = this.#settings.requestTimeoutMs,
+  ): Promise<unknown> {
+    if (typeof query !== 'function') {
+      return await this.read((position) => position, query);
+    }
     checkTimeout('timeoutMs', timeoutMs);
-    const read = () => this.#limiter.track(0, () => this.#member.read(timeoutMs));
-    const { position } = await this.#observe(null, read);
-    return position;
+    const deadlineMs = nowMs(this.#clock) + timeoutMs;
+    await this.#observe(null, () => this.#limiter.track(0, () => this.#member.read(timeoutMs)));
+    return await this.#application.query(query, deadlineMs - nowMs(this.#clock));
   }
 
   /**

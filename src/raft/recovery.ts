@@ -160,6 +160,9 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
  * Messages that the source node had not received are lost, even if they were acknowledged. All
  * messages that it had received are delivered, even if they were never acknowledged.
  *
+ * The new cluster's terms and session IDs are above those of the old one. They are also above those
+ * of earlier recoveries, if this machine's wall clock is not behind the time of the last one.
+ *
  * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is
  * not empty or is inside `from`, with `corrupt-backup` if a file of a backup is missing, truncated,
  * changed or stray, and with `corrupt-log` or a similar code if a node's directory is corrupt. In
@@ -193,6 +196,7 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
       const { snapshot, entries } = state;
       await storeState({ clock, disk }, to, {
         ...state,
+        term: recoveryTerm(state.term, clock),
         snapshot: snapshot && { ...snapshot, configuration: singleVoter },
         entries: entries.map((entry) => rewriteEntry(entry, singleVoter, logId)),
       });
@@ -209,6 +213,16 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
   } finally {
     await unlock();
   }
+}
+
+/**
+ * Returns a term above any that was reached after the backup. A fixed increment would repeat terms
+ * if a backup is restored twice. The time does not, because elections take more than a millisecond
+ * on average. If the clock is evidently wrong, a large increment is all that is left.
+ */
+function recoveryTerm(storedTerm: number, clock: Clock): number {
+  const wallMs = Math.floor(clock.wallMs());
+  return wallMs > storedTerm ? wallMs : storedTerm + 1_000_000;
 }
 
 const emptyBootRecord = { count: 0, directoryId: 0, peerDirectoryIds: new Map() };

@@ -16,7 +16,7 @@ it('a register on the Raft library is linearizable, but not without the read bar
   expect(correct.results.valid, correct.results.summary).toBe(true);
   await withDirectory(async (directory) => {
     const text = readFileSync(example, 'utf8');
-    const withoutBarrier = text.replace('await raft.read();', '');
+    const withoutBarrier = text.replace('await raft.read(() => ', '(');
     expect(withoutBarrier).not.toBe(text);
     writeFileSync(join(directory, 'register.ts'), withoutBarrier);
     const system = await loadSystem(join(directory, 'register.ts'));

@@ -4,7 +4,14 @@ import { type DeliveredMessage, Deliveries } from '../../src/raft/deliveries.ts'
 import { RaftError } from '../../src/raft/errors.ts';
 
 function deliver(deliveries: Deliveries, ...positions: number[]): void {
-  deliveries.add(positions.map((position) => ({ index: position + 1, position, payload: new Uint8Array([position]) })));
+  deliveries.add(
+    positions.map((position) => ({
+      index: position + 1,
+      position,
+      isInSession: false,
+      payload: new Uint8Array([position]),
+    })),
+  );
 }
 
 function created(...positions: number[]): Deliveries {

@@ -31,17 +31,20 @@ const member: fc.Arbitrary<Member> = fc.record({
 });
 const configuration = fc.array(member, { maxLength: 4 });
 
+const limits = fc.record({ maxSessions: number, maxPendingMessages: number });
+
 const entries: Table<Entry> = {
   noop: fc.record({ kind: is('noop'), term: number }),
   'log-id': fc.record({ kind: is('log-id'), term: number, logId: number }),
   message: fc.record({ kind: is('message'), term: number, payload, stamp }),
   configuration: fc.record({ kind: is('configuration'), term: number, configuration }),
-  session: fc.record({ kind: is('session'), term: number }),
+  session: fc.record({ kind: is('session'), term: number, limits }),
 };
 
 const session: fc.Arbitrary<SessionRecord> = fc.record({
   id: number,
   lastUsed: number,
+  maxPendingMessages: number,
   acknowledged: number,
   delivered: fc.array(fc.record({ sequence: number, position: number }), { maxLength: 3 }),
 });
@@ -55,7 +58,7 @@ const snapshot: fc.Arbitrary<SnapshotMeta> = fc.record({
 
 const requests: { readonly [K in Request['type']]: fc.Arbitrary<Request & { readonly type: K }> } = {
   broadcast: fc.record({ type: is('broadcast'), payload, stamp }),
-  'open-session': fc.record({ type: is('open-session') }),
+  'open-session': fc.record({ type: is('open-session'), limits }),
   'transfer-leadership': fc.record({ type: is('transfer-leadership'), to: name }),
   'change-membership': fc.record({
     type: is('change-membership'),

@@ -53,7 +53,7 @@ describe('the result of a message', () => {
       restore: () => {},
     });
     const apply = (position: number) =>
-      application.deliver([{ index: position, position, payload: bytes('') }], () => false);
+      application.deliver([{ index: position, position, payload: bytes(''), isInSession: false }], () => false);
     const broadcast = (delayMs: number, position: number) => () =>
       clock.promise<number>((resolve) => void clock.setTimer(delayMs, () => resolve(position)));
     return { clock, application, apply, broadcast };
@@ -75,7 +75,7 @@ describe('the result of a message', () => {
   it('is unknown after a snapshot, after the timeout, and when the node stops', async () => {
     const { clock, application, broadcast } = scene();
     const covered = application.broadcastAndApply(broadcast(10, 5), 1000);
-    clock.setTimer(20, () => application.restore(bytes(''), 7));
+    clock.setTimer(20, () => application.restore(application.snapshot() as Uint8Array, 7));
     const unknown = { code: 'result-unknown', definite: false };
     await expect(clock.drive(covered)).rejects.toMatchObject({ ...unknown, position: 5 });
     const late = application.broadcastAndApply(broadcast(10, 9), 1000);

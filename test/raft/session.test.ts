@@ -34,6 +34,7 @@ function scene() {
   const session = new Session(7, {
     clock,
     defaultTimeoutMs: 10_000,
+    maxPendingMessages: 100,
     trackPending: (_, wait) => wait(),
     send: (_, stamp, timeoutMs) =>
       withRetries(clock, pause, { timeoutMs, isIdempotent: true }, (remainingMs) => attempt(stamp, remainingMs)),
@@ -160,7 +161,7 @@ it('a message with the same stamp is delivered once, even if it is broadcast on 
   expect(outcomes).toMatchObject({
     positions: [1, 1, 1],
     next: 2,
-    again: { code: 'result-unknown', position: 1 },
+    again: { position: 1, result: undefined },
     late: { code: 'already-acknowledged', definite: false },
   });
 });

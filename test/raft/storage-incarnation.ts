@@ -35,7 +35,7 @@ export function snapshotOf(index: number, term: number, change: Partial<Snapshot
 export function everyEntry(term: number): Entry[] {
   return [
     { kind: 'noop', term },
-    { kind: 'session', term },
+    { kind: 'session', term, limits: { maxSessions: 3, maxPendingMessages: 100 } },
     {
       kind: 'message',
       term,
@@ -186,7 +186,7 @@ export function drawWrite(random: Random, write: number, contents: Contents): Wr
       return { kind: 'noop', term } as const;
     }
     if (kind === 1) {
-      return { kind: 'session', term } as const;
+      return { kind: 'session', term, limits: { maxSessions: 3, maxPendingMessages: 100 } } as const;
     }
     return message(term, String.fromCharCode(97 + random.integer(0, 25)).repeat(random.pick([0, 1, 20, 120, 600])));
   });

@@ -110,8 +110,7 @@ async function main(): Promise<void> {
  * request.
  */
 async function read({ raft, values }: Node, key: string): Promise<number | undefined> {
-  await raft.read();
-  return values.get(key);
+  return await raft.read(() => values.get(key));
 }
 
 async function leaderOf(nodes: readonly Node[]): Promise<Node> {

@@ -47,12 +47,15 @@ export class Replica {
   async read(reads: readonly Read[]): Promise<string> {
     const { store } = this.#machine;
     try {
-      await this.#raft.read();
       const nowMs = Date.now();
-      if (reads.some((read) => store.touchesExpiredKey(read, nowMs))) {
-        await this.#apply([]);
+      const query = () => reads.map((read) => store.query(read, nowMs)).join('');
+      const hasExpiredKey = () => reads.some((read) => store.touchesExpiredKey(read, nowMs));
+      const replies = await this.#raft.read(() => (hasExpiredKey() ? null : query()));
+      if (replies !== null) {
+        return replies;
       }
-      return reads.map((read) => store.query(read, nowMs)).join('');
+      await this.#apply([]);
+      return await this.#raft.read(query);
     } catch (error) {
       if (!(error instanceof RaftError)) {
         throw error;

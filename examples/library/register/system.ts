@@ -4,7 +4,7 @@
  *
  *   npx raft-chaos run --system examples/library/register/system.ts --seeds 100
  *
- * Without `await raft.read()` the first runs find a stale read, and shrink it to a few operations.
+ * Without `raft.read` the first runs find a stale read, and shrink it to a few operations.
  */
 import { defineSystem } from 'raft-chaos';
 import { Raft, type StateMachine } from 'raft-chaos/raft';
@@ -35,8 +35,7 @@ export default defineSystem({
       if (path === '/write') {
         return (await raft.apply(encode(change))).position;
       }
-      await raft.read();
-      return values[path.slice('/read/'.length)] ?? null;
+      return await raft.read(() => values[path.slice('/read/'.length)] ?? null);
     };
     await clock.promise((ready) =>
       server.serve(

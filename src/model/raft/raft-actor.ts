@@ -255,7 +255,6 @@ const constants = {
   maxInflightMessages: 2,
   maxUncommittedBytes: Number.MAX_SAFE_INTEGER,
   chunkBytes: 1,
-  maxSessions: 4,
   minElectionTimeoutMs: 1,
   leaseMs: null,
 };

@@ -151,7 +151,7 @@ export function initialClusterOf(scope: RaftScope): InitialCluster | null {
 
 const openedSession: readonly Entry[] = [
   { kind: 'noop', term: 1 },
-  { kind: 'session', term: 1 },
+  { kind: 'session', term: 1, limits: { maxSessions: 4, maxPendingMessages: 100 } },
 ];
 /** The ID of that session, which is the log index of the entry that opens it. */
 export const sessionId = 2;

@@ -6,6 +6,7 @@
 //   LivenessMonitor   whether one node makes the progress that it could
 //   CallerMonitor     whether callers are told the truth
 //   MembershipMonitor, LateRequestMonitor   whether only that happens which callers still want
+//   LeadershipMonitor and ApplicationMonitor   whether the application is, too
 //   StateCoverage     which rare states the run has reached
 //
 // `ProtocolHistory` remembers the facts on which all nodes must agree, such as the leader of each
@@ -14,6 +15,7 @@
 // States are immutable, so comparing references shows which parts a step has changed.
 
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
+import { nextSessionId } from '../../raft/protocol/applied.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
@@ -48,7 +50,9 @@ import { type ObservedStep, StepMonitor } from '../../raft-rules/monitors/step-m
 import { StateLog } from '../../raft-rules/state-log.ts';
 import type { NodeStatus } from '../../system/definition.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
+import { ApplicationMonitor } from './application-monitor.ts';
 import { LateRequestMonitor } from './late-request-monitor.ts';
+import { LeadershipMonitor } from './leadership-monitor.ts';
 import { MembershipMonitor } from './membership-monitor.ts';
 import { StateCoverage } from './rare-states.ts';
 
@@ -62,6 +66,7 @@ export class ProtocolMonitor {
   readonly #history: ProtocolHistory<Entry>;
   readonly #callers: CallerMonitor;
   readonly #membership = new MembershipMonitor((violation) => this.check(violation));
+  readonly #applications = new ApplicationMonitor((violation) => this.check(violation));
   /** The latest state of each node. A node that is down keeps its last state. */
   readonly #states = new Map<NodeId, State>();
   /**
@@ -79,7 +84,7 @@ export class ProtocolMonitor {
    * The client sessions expected to be open after the log entry at `index` is applied, least
    * recently used first.
    */
-  readonly #sessions = { index: 0, open: new Set<number>() };
+  readonly #sessions = { index: 0, lastId: 0, maxSessions: 0, open: new Set<number>() };
 
   /** Calls `onViolation` at most once per rule. */
   constructor(onViolation: (rule: RuleViolation) => void) {
@@ -126,6 +131,7 @@ export class ProtocolMonitor {
     const steps = new StepMonitor(node, nowMs(), (violation) => this.#history.check(violation), storedLog);
     const liveness = new LivenessMonitor(node, (violation) => this.#history.check(violation));
     const lateRequests = new LateRequestMonitor(node, nowMs, (violation) => this.check(violation));
+    const leadership = new LeadershipMonitor(node, (violation) => this.check(violation));
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
@@ -156,15 +162,28 @@ export class ProtocolMonitor {
         }
         steps.stepped(step);
         this.#callers.stepped(node, step);
+        this.#applications.stepped(step);
+        leadership.stepped(step);
         liveness.stepped(step);
         lateRequests.stepped(step);
         this.#membership.stepped(node, step);
         this.coverage.onReceive(after, events);
       },
       onDurable: (write) => this.#durableWrites.set(node, write),
-      onRequest: (message) => this.#callers.onRequest(node, message),
       onMembershipCall: (call) => this.#membership.onCall(node, call),
       onWrite: (parts) => lateRequests.onWrite(parts),
+      application: this.#applications.observer(node),
+      leadership,
+      onRequest: (message) => {
+        const onResult = this.#callers.onRequest(node, message);
+        const onSuccess = message === null ? leadership.onRead() : null;
+        return (result, applied) => {
+          onResult(result, applied);
+          if (result.ok) {
+            onSuccess?.();
+          }
+        };
+      },
       onNotice: (code) => this.coverage.onNotice(node, code),
       beforeApply: () => this.#callers.beforeApply(node),
       onApplyError: () => this.#callers.onApplyError(node),
@@ -486,7 +505,7 @@ export class ProtocolMonitor {
   /**
    * Checks that a session expires only when there are too many and it is the least recently used.
    */
-  #checkOpenSessions(node: NodeId, { log, commitIndex, config, applied }: State): void {
+  #checkOpenSessions(node: NodeId, { log, commitIndex, applied }: State): void {
     const { index: checkedIndex, open } = this.#sessions;
     const isNextEntryCompacted = checkedIndex + 1 < log.first;
     if (checkedIndex >= commitIndex || isNextEntryCompacted) {
@@ -497,14 +516,15 @@ export class ProtocolMonitor {
     for (let index = checkedIndex + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
       if (entry.kind === 'session') {
-        // A session's ID is the index of the entry that opened it.
-        open.add(index);
+        this.#sessions.lastId = nextSessionId(this.#sessions.lastId, index, entry.term);
+        this.#sessions.maxSessions = entry.limits.maxSessions;
+        open.add(this.#sessions.lastId);
       }
       if (entry.kind === 'message' && entry.stamp !== null && open.has(entry.stamp.session)) {
         open.delete(entry.stamp.session);
         open.add(entry.stamp.session);
       }
-      if (open.size > config.maxSessions) {
+      while (open.size > this.#sessions.maxSessions) {
         const [oldest] = open;
         open.delete(oldest!);
       }
@@ -516,7 +536,7 @@ export class ProtocolMonitor {
 
     const openIds = new Set(applied.sessions.map(({ id }) => id));
     const evicted = [...open].find((id) => !openIds.has(id));
-    this.#history.check(checkSessionEviction(node, evicted, config.maxSessions));
+    this.#history.check(checkSessionEviction(node, evicted, this.#sessions.maxSessions));
   }
 
   /** Checks that a majority has stored a committed entry. */

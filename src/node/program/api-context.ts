@@ -2,10 +2,10 @@ import type { Clock } from '../../base/ports/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { StateAccess } from './applications.ts';
 import type { ChangeResult, ProcedureCall, ProcedureResult } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';
 import type { NodeState } from './node-state.ts';
+import type { StateAccess } from './state-access.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
 
 /** The parts of a node that its client API uses. */
@@ -33,10 +33,10 @@ export function queryOf(path: string): URLSearchParams {
   return new URLSearchParams(path.split('?', 2)[1]);
 }
 
-/** Waits until this node's state is recent enough for a linearizable read. */
-export async function readBarrier({ messages }: ApiContext): Promise<void> {
+/** Runs `query` on a state that is recent enough for a linearizable read. */
+export async function readState<Value>({ messages }: ApiContext, query: () => Value): Promise<Value> {
   try {
-    await messages.read();
+    return await messages.read(query);
   } catch (error) {
     // A read never has side effects, so mark the error as definite, meaning that the request had no
     // effect.

@@ -1,35 +1,32 @@
-// The three ways in which the built-in node can use the Raft library, so that runs test all of its
+// The ways in which the built-in node can use the Raft library, so that runs test all of its
 // API. They keep the same `NodeState`, and look the same to clients:
 //
 //   memory       a plain `StateMachine`
 //   disk         a `StreamedStateMachine` with its own file, and messages in a session
 //   deliveries   no state machine: it reads `Raft.deliveries`, and calls `trim`
+//   leader       like `memory`, with messages from a leader-only job (leader-job.ts)
+//   backups      like `memory`, and it takes and restores backups (restore-drill.ts)
 
 import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
-import type { Disk } from '../../base/ports/disk.ts';
 import { type ApiResponse, formatAddress, parseAddress, type RequestClient } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import type { AnyStateMachine, StateMachine, StreamedStateMachine } from '../../raft/config.ts';
+import type { AnyStateMachine, StreamedStateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
 import { unknownResultError } from '../../raft/local-application.ts';
 import type { SessionStamp } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { Session } from '../../raft/requests/session.ts';
 import { Waiters } from '../../raft/requests/waiters.ts';
+import type { ApplicationContext } from './application-context.ts';
 import type { ChangeResult } from './commands.ts';
-import type { NodeObserver } from './node-observer.ts';
-import { encodeSnapshot, type NodeState, type Snapshot } from './node-state.ts';
+import { leaderJobAccess } from './leader-job.ts';
+import { encodeSnapshot, type Snapshot } from './node-state.ts';
+import { runRestoreDrills } from './restore-drill.ts';
 import type { ApplicationKind } from './settings.ts';
-import { clientPort, type NodeSettings, type NodeTimeouts, nodeTimeouts } from './settings.ts';
+import { clientPort, type NodeTimeouts, nodeTimeouts } from './settings.ts';
+import { directAccess, type StateAccess, sessionAccess } from './state-access.ts';
 import { StoredState } from './stored-state.ts';
-
-/**
- * The operations for accessing the replicated state: broadcasting a message, awaiting its result,
- * and waiting until the state is fresh enough to read.
- */
-export type StateAccess = Pick<Raft<ChangeResult>, 'apply' | 'broadcast' | 'read'>;
 
 /**
  * The application that a node runs on top of the Raft library. Each implementation uses the
@@ -43,41 +40,64 @@ export interface NodeApplication {
   stopped(): Promise<void>;
 }
 
-interface ApplicationContext {
-  readonly settings: NodeSettings;
-  readonly ports: {
-    readonly clock: Clock;
-    readonly disk: Disk;
-    readonly client: RequestClient;
-    readonly observer: NodeObserver | null;
-  };
-  readonly state: NodeState;
-  /**
-   * The node's replicated state, wrapped as a state machine for the Raft library. If a snapshot bug
-   * is planted, this is the faulty version.
-   */
-  readonly machine: StateMachine<ChangeResult>;
-  /** Exits the process after the node has failed. */
-  readonly onFatalError: (error: Error) => void;
-}
-
 type ApplicationFactory = (context: ApplicationContext) => Promise<NodeApplication>;
 
 export const applicationFactories: Record<ApplicationKind, ApplicationFactory> = {
   memory: memoryApplication,
   disk: diskApplication,
   deliveries: deliveriesApplication,
+  leader: leaderApplication,
+  backups: backupsApplication,
 };
 
-async function memoryApplication({ machine }: ApplicationContext): Promise<NodeApplication> {
-  return { stateMachine: machine, started: (raft) => raft, stopped: async () => {} };
+async function memoryApplication({ machine, ports }: ApplicationContext): Promise<NodeApplication> {
+  return {
+    stateMachine: {
+      apply: (message) => {
+        const result = machine.apply(message);
+        // The payload belongs to the application, so this must not reach the log or other nodes.
+        message.payload.fill(0);
+        return result;
+      },
+      snapshot: () => machine.snapshot(),
+      restore: (snapshot, position) => machine.restore(snapshot, position),
+    },
+    started: (raft) => directAccess(raft, ports.observer?.application),
+    stopped: async () => {},
+  };
+}
+
+async function leaderApplication(context: ApplicationContext): Promise<NodeApplication> {
+  return { ...(await memoryApplication(context)), started: (raft) => leaderJobAccess(raft, context) };
+}
+
+async function backupsApplication(context: ApplicationContext): Promise<NodeApplication> {
+  const application = await memoryApplication(context);
+  return {
+    ...application,
+    started: (raft) => {
+      runRestoreDrills(raft, context).catch(context.onFatalError);
+      return application.started(raft);
+    },
+  };
 }
 
 async function diskApplication(context: ApplicationContext): Promise<NodeApplication> {
+  const { clock, observer } = context.ports;
   const stored = await StoredState.open(storageOptions(context));
+  let node: Raft<ChangeResult> | null = null;
+  const readLogId = (): number | null => {
+    const logId = node?.status().logId ?? null;
+    observer?.application.onLogId(logId);
+    return logId;
+  };
+
   return {
-    stateMachine: createStreamedMachine(context, stored),
-    started: (raft) => new SessionAccess(raft),
+    stateMachine: createStreamedMachine(context, stored, readLogId),
+    started: (raft) => {
+      node = raft;
+      return sessionAccess(raft, observer?.application, clock, nodeTimeouts(context.settings.timing).requestMs);
+    },
     stopped: () => stored.close(),
   };
 }
@@ -127,17 +147,19 @@ const maxFillerBytes = 200_000;
  * state, as real databases do.
  */
 function createStreamedMachine(
-  { settings, machine }: ApplicationContext,
+  { settings, machine, state }: ApplicationContext,
   stored: StoredState,
+  readLogId: () => number | null,
 ): StreamedStateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
-  const storedPosition = stored.position;
+  const storedPosition = { position: stored.position, logId: stored.logId };
   return {
     apply: (message) => {
       if (stored.error !== null) {
         throw stored.error;
       }
       const result = machine.apply(message);
+      stored.logId ??= readLogId();
       stored.add(message);
       return result;
     },
@@ -154,6 +176,8 @@ function createStreamedMachine(
     },
 
     restoreFrom: async (chunks, position) => {
+      // The state is restored in place, as it must be if two copies do not fit in memory.
+      state.clearValues();
       const received: Uint8Array[] = [];
       for await (const chunk of chunks) {
         received.push(chunk);
@@ -165,6 +189,7 @@ function createStreamedMachine(
       await stored.replace();
     },
     storedPosition: () => storedPosition,
+    storedResult: (position) => stored.loadedResults.get(position),
   };
 }
 
@@ -196,60 +221,6 @@ function scramble(bytes: Uint8Array, key: number): Uint8Array {
 export function randomBytesUpTo(max: number, random: Random): number {
   const bits = random.integer(0, 32 - Math.clz32(max));
   return Math.min(max, random.integer(0, (1 << bits) - 1));
-}
-
-/** Sends client messages within a session owned by this node, so that none is delivered twice. */
-class SessionAccess implements StateAccess {
-  readonly #raft: Raft<ChangeResult>;
-  #session: Promise<Session<ChangeResult>> | null = null;
-
-  constructor(raft: Raft<ChangeResult>) {
-    this.#raft = raft;
-  }
-
-  read(timeoutMs?: number): Promise<number> {
-    return this.#raft.read(timeoutMs);
-  }
-
-  /**
-   * Broadcasts a message in this node's session. A message with a `stamp` (a session ID and
-   * sequence number) is already in the client's own session, so it is sent unchanged.
-   */
-  async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: SessionStamp): Promise<number> {
-    if (stamp !== undefined) {
-      return this.#raft.broadcast(payload, timeoutMs, stamp);
-    }
-    return this.#withSession((session) => session.broadcast(payload, timeoutMs));
-  }
-
-  async apply(payload: Uint8Array, timeoutMs?: number): Promise<AppliedMessage<ChangeResult>> {
-    return this.#withSession((session) => session.apply(payload, timeoutMs));
-  }
-
-  /** Calls `send` with this node's session. If that has expired, the next call opens another. */
-  async #withSession<Result>(send: (session: Session<ChangeResult>) => Promise<Result>): Promise<Result> {
-    this.#session ??= this.#raft.openSession();
-    const opening = this.#session;
-    const discardSession = (): void => {
-      if (this.#session === opening) {
-        this.#session = null;
-      }
-    };
-
-    // Without a session the message is not sent, so the error is definite.
-    const session = await opening.catch((error: RaftError) => {
-      discardSession();
-      throw new RaftError(error.code, error.message, true);
-    });
-    try {
-      return await send(session);
-    } catch (error) {
-      if ((error as RaftError).code === 'session-expired') {
-        discardSession();
-      }
-      throw error;
-    }
-  }
 }
 
 /**
@@ -300,27 +271,28 @@ class DeliveryConsumer implements StateAccess {
   async #applyAll(): Promise<void> {
     const { state } = this.#context;
     for await (const message of this.#raft.deliveries(state.position + 1)) {
-      this.#results.set(message.position, state.apply(message));
+      const result = state.apply(message);
+      this.#context.ports.observer?.application.onApplied(message, result);
+      this.#results.set(message.position, result);
       this.#results.delete(message.position - maxCachedResults);
       this.#stored.add(message);
       this.#waiters.check();
     }
   }
 
-  broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: SessionStamp): Promise<number> {
-    return this.#raft.broadcast(payload, timeoutMs, stamp);
+  broadcast(payload: Uint8Array, stamp?: SessionStamp): Promise<number> {
+    return this.#raft.broadcast(payload, undefined, stamp);
   }
 
-  async read(timeoutMs = this.#timeouts.requestMs): Promise<number> {
-    const deadlineMs = this.#deadlineMs(timeoutMs);
-    const position = await this.#raft.read(timeoutMs);
-    await this.#waitUntilApplied(position, deadlineMs);
-    return position;
+  async read<Value>(query: () => Value): Promise<Value> {
+    const deadlineMs = this.#deadlineMs();
+    await this.#waitUntilApplied(await this.#raft.read(), deadlineMs);
+    return query();
   }
 
-  async apply(payload: Uint8Array, timeoutMs = this.#timeouts.requestMs): Promise<AppliedMessage<ChangeResult>> {
-    const deadlineMs = this.#deadlineMs(timeoutMs);
-    const position = await this.#raft.broadcast(payload, timeoutMs);
+  async apply(payload: Uint8Array): Promise<AppliedMessage<ChangeResult>> {
+    const deadlineMs = this.#deadlineMs();
+    const position = await this.#raft.broadcast(payload);
     await this.#waitUntilApplied(position, deadlineMs);
     const result = this.#results.get(position);
     if (result === undefined) {
@@ -329,8 +301,8 @@ class DeliveryConsumer implements StateAccess {
     return { position, result };
   }
 
-  #deadlineMs(timeoutMs: number): number {
-    return nowMs(this.#context.ports.clock) + timeoutMs;
+  #deadlineMs(): number {
+    return nowMs(this.#context.ports.clock) + this.#timeouts.requestMs;
   }
 
   #waitUntilApplied(position: number, deadlineMs: number): Promise<unknown> {

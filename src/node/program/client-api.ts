@@ -13,7 +13,7 @@ import {
   type ProcedureExecutor,
   queryOf,
   type Route,
-  readBarrier,
+  readState,
   rejection,
 } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation } from './commands.ts';
@@ -166,7 +166,7 @@ const broadcast: Route = async ({ messages }, { body }) => {
     return badRequest('"acknowledged" must be a number: the highest sequence number that will not be resent');
   }
   const stamp = { session, sequence: number, acknowledged: acknowledged ?? number - 1 };
-  return okResponse({ message, position: await messages.broadcast(payload, undefined, stamp) });
+  return okResponse({ message, position: await messages.broadcast(payload, stamp) });
 };
 
 /**
@@ -184,8 +184,7 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
 
 /** `GET /end` is a linearizable read of the last message's position. */
 const readEnd: Route = async (context) => {
-  await readBarrier(context);
-  return okResponse({ position: context.state.position });
+  return await readState(context, () => okResponse({ position: context.state.position }));
 };
 
 /**
@@ -201,8 +200,7 @@ const read: Route = async (context, { path }) => {
   if (key === null) {
     return badRequest('expected /read?key=KEY');
   }
-  await readBarrier(context);
-  return okResponse({ key, value: context.state.value(key) });
+  return await readState(context, () => okResponse({ key, value: context.state.value(key) }));
 };
 
 const write: Route = async (context, { body }) => {
@@ -243,8 +241,7 @@ const transact: Route = async (context, { body }) => {
   const { messages, state, planTransaction } = context;
   const plan = planTransaction(operations, state.lists);
   if (plan.kind === 'read') {
-    await readBarrier(context);
-    return okResponse({ operations: state.lists.preview(operations) });
+    return await readState(context, () => okResponse({ operations: state.lists.preview(operations) }));
   }
 
   const results: MicroOperation[] = [];
@@ -304,8 +301,7 @@ const call: Route = async (context, { body }) => {
  */
 export const executeProcedure: ProcedureExecutor = async (context, procedureCall) => {
   if (procedures[procedureCall.procedure]?.isMutation === false) {
-    await readBarrier(context);
-    return context.state.call(procedureCall);
+    return await readState(context, () => context.state.call(procedureCall));
   }
   const change = { f: 'call', ...procedureCall } as const;
   const { result } = await context.messages.apply(encodeCommand({ kind: 'change', change }));

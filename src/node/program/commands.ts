@@ -44,6 +44,7 @@ export interface ProcedureCall {
  */
 export type ChangeResult =
   | { readonly kind: 'done' }
+  | { readonly kind: 'delivered'; readonly position: number }
   | { readonly kind: 'mismatch'; readonly actual: Scalar | readonly Scalar[] }
   | { readonly kind: 'transaction'; readonly operations: readonly MicroOperation[] }
   | { readonly kind: 'called'; readonly result: ProcedureResult };

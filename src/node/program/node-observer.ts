@@ -1,7 +1,10 @@
 import type { Network } from '../../base/ports/network.ts';
-import type { AnyStateMachine } from '../../raft/config.ts';
+import type { AnyStateMachine, LeaderChange } from '../../raft/config.ts';
+import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
+import type { Leadership } from '../../raft/driver/leadership.ts';
 import type { RaftError } from '../../raft/errors.ts';
+import type { AppliedMessage } from '../../raft/local-application.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
@@ -31,6 +34,8 @@ export interface CallObserver extends ProtocolObserver {
  * The `NodeObserver` callbacks used by the checks that do not depend on which faults are active.
  */
 export interface ProtocolObserver extends DriverTrace {
+  readonly application: ApplicationObserver;
+  readonly leadership: LeadershipObserver;
   onNotice(code: NoticeCode): void;
   /** Returns a callback for the call's outcome, which is named as in a history. */
   readonly onMembershipCall: (call: MembershipCall) => (outcome: 'ok' | 'fail' | 'info') => void;
@@ -73,6 +78,33 @@ export function observeNetwork(network: Network, observer: NodeObserver): Networ
   };
 }
 
+/** Observes what the application gets from the Raft library. */
+export interface ApplicationObserver {
+  onApplied(message: DeliveredMessage, result: unknown): void;
+  /** Called with true when a streamed restore begins, and with false when it is complete. */
+  onRestoring(hasBegun: boolean): void;
+  /** A linearizable read is looking at the state. */
+  onQuery(): void;
+  /** A call of `apply` has resolved, or has rejected with `result-unknown`. */
+  onResult(applied: AppliedMessage<unknown>): void;
+  onResultUnknown(position: number): void;
+  /** A message of the leader-only job of `term` was acknowledged. */
+  onLeaderMessage(term: number, position: number): void;
+  /** A backup begins. Returns a callback for the number of messages that were restored from it. */
+  onBackup(): (position: number) => void;
+  onLogId(logId: number | null): void;
+}
+
+/** Observes what the Raft library tells the application about leaders. */
+export interface LeadershipObserver {
+  /** Called with true when the application calls `whileLeading`, and with false when that ends. */
+  onInterest(isInterested: boolean): void;
+  onLeaderChange(change: LeaderChange): void;
+  /** `position` is that of the application's state. */
+  onJobStart(job: Pick<Leadership, 'term' | 'signal'>, position: number): void;
+  onJobEnd(): void;
+}
+
 /** Wraps `machine` so that every call from the Raft library is reported to `observer`. */
 export function observeStateMachine<Result>(
   machine: AnyStateMachine<Result>,
@@ -84,6 +116,7 @@ export function observeStateMachine<Result>(
     observer.beforeApply();
     try {
       const result = machine.apply(message);
+      observer.application.onApplied(message, result);
       lastPosition = message.position;
       observer.onApplied(lastPosition);
       return result;
@@ -113,13 +146,16 @@ export function observeStateMachine<Result>(
   const stored = machine.storedPosition?.() ?? 0;
   lastPosition = typeof stored === 'number' ? stored : stored.position;
   return {
+    ...machine,
     apply,
     snapshot: () => {
       observer.onSnapshot();
       return notifyWhenConsumed(machine.snapshot(), lastPosition, observer);
     },
     restoreFrom: async (chunks, position) => {
+      observer.application.onRestoring(true);
       await machine.restoreFrom(chunks, position);
+      observer.application.onRestoring(false);
       lastPosition = position;
     },
     storedPosition: () => stored,

@@ -62,7 +62,7 @@ export class NodeState implements StateMachine<ChangeResult> {
     const command = decodeCommand(payload);
     if (command.kind === 'message') {
       this.#messages.push(command.text);
-      return { kind: 'done' };
+      return { kind: 'delivered', position };
     }
     this.#messages.push(JSON.stringify(command.change));
     return this.#change(command.change);
@@ -83,6 +83,12 @@ export class NodeState implements StateMachine<ChangeResult> {
     // Splice the cached messages into the JSON of a `Snapshot`, in place of the opening brace.
     const rest: Omit<Snapshot, 'messages'> = { values: [...this.#values], lists: this.lists.entries() };
     return concatBytes([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${JSON.stringify(rest).slice(1)}`)]);
+  }
+
+  /** Drops the data of linearizable reads. The messages stay, for `GET /deliveries`. */
+  clearValues(): void {
+    this.#values.clear();
+    this.lists.restore([]);
   }
 
   restore(data: Uint8Array): void {

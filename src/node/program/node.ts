@@ -8,20 +8,21 @@ import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
 import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import type { RaftConfig, StateMachine } from '../../raft/config.ts';
+import type { LeaderChange, RaftConfig, StateMachine } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Step } from '../../raft/protocol/events.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
-import { applicationFactories, randomBytesUpTo, type StateAccess } from './applications.ts';
+import { applicationFactories, randomBytesUpTo } from './applications.ts';
 import { type PlantedBug, plantedBug } from './bugs.ts';
 import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
 import { type NodeObserver, observeNetwork, observeStateMachine } from './node-observer.ts';
 import { NodeState } from './node-state.ts';
 import { clientPort, type NodeSettings, nodeTimeouts, peerPort, slowNode } from './settings.ts';
+import type { StateAccess } from './state-access.ts';
 import { Tracer, type TraceSink } from './tracer.ts';
 import { planAtomically } from './transaction-plan.ts';
 
@@ -79,6 +80,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
     ...raftConfig({ ...settings, members }),
     stateMachine,
     onFailure: onFatalError,
+    onLeaderChange: (change: LeaderChange) => observer?.leadership.onLeaderChange(change),
     onNotice: (message: string, { code }: { readonly code: NoticeCode }) => {
       ports.log(message);
       observer?.onNotice(code);
@@ -157,15 +159,16 @@ function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSe
     return payload.length === 0 ? payload : concatBytes([payload, padding]);
   };
   return {
-    read: (timeoutMs) => messages.read(timeoutMs),
-    broadcast: (payload, timeoutMs, stamp) => messages.broadcast(pad(payload), timeoutMs, stamp),
-    apply: (payload, timeoutMs) => messages.apply(pad(payload), timeoutMs),
+    read: (query) => messages.read(query),
+    broadcast: (payload, stamp) => messages.broadcast(pad(payload), stamp),
+    apply: (payload) => messages.apply(pad(payload)),
   };
 }
 
 function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
   const { node, members, dataDirectory, timing, clusterId, seed, compaction } = settings;
   const { leaseClockDrift = null, electionTimeoutMs, heartbeatIntervalMs } = timing;
+  const { maxSessions } = settings.limits;
   const localHost = members.find(({ name }) => name === node)?.host ?? node;
   return {
     peers: Object.fromEntries(members.map(({ name, host }) => [name, formatAddress({ host, port: peerPort })])),
@@ -178,19 +181,21 @@ function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
     clusterId,
     seed,
     compaction,
+    sessions: maxSessions === undefined ? {} : { maxSessions },
     requestTimeoutMs: nodeTimeouts(timing).requestMs,
   };
 }
 
 function raftPorts(settings: NodeSettings, ports: NodeDeps, bug: PlantedBug | null): RaftPorts {
   const { clock, disk, network, random, trace, observer } = ports;
+  const { maxSessions: _, ...limits } = settings.limits;
   const isObserved = trace !== null || observer !== null;
   return {
     clock,
     disk,
     network: observer === null ? network : observeNetwork(network, observer),
     random,
-    limits: settings.limits,
+    limits,
     step: plantedStep(bug, clock),
     trace: isObserved ? (boot) => createDriverTrace(settings, ports, boot) : undefined,
     onRequest: observer?.onRequest,

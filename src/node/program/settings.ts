@@ -3,6 +3,10 @@ import { timeScaleOf } from '../../base/time-scale.ts';
 import type { Compaction } from '../../raft/config.ts';
 import type { Timing } from '../../raft/driver/timers.ts';
 import type { NodeLimits } from '../../raft/member.ts';
+import type { SessionLimits } from '../../raft/protocol/messages.ts';
+
+/** The limits of the Raft library that a run can lower. */
+export type Limits = NodeLimits & Pick<SessionLimits, 'maxSessions'>;
 
 /**
  * The port on which a node listens for its peers. All nodes use the same port, because each has its
@@ -51,8 +55,10 @@ export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: N
  *   their bytes differ between nodes. Messages are sent in a session, which deduplicates retries.
  * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`,
  *   stores them itself, and calls `trim` to shorten the log.
+ * - `leader`: like `memory`, but a leader sends its messages from a job of `whileLeading`.
+ * - `backups`: like `memory`, and each node takes backups, restores them and checks the result.
  */
-export const applications = ['memory', 'disk', 'deliveries'] as const;
+export const applications = ['memory', 'disk', 'deliveries', 'leader', 'backups'] as const;
 export type ApplicationKind = (typeof applications)[number];
 
 /**
@@ -98,7 +104,7 @@ export interface NodeSettings {
   /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;
   /** Overrides for the Raft library's default limits, such as the maximum message size. */
-  readonly limits: Partial<NodeLimits>;
+  readonly limits: Partial<Limits>;
   /** The directory that holds the log and the trace. */
   readonly dataDirectory: string;
 }
@@ -107,7 +113,7 @@ export interface NodeSettings {
  * The minimum value of each limit at which a node still works. Client messages are about 100 bytes
  * long.
  */
-const minLimits: NodeLimits = {
+const minLimits: Limits = {
   maxEntriesPerMessage: 1,
   maxBytesPerMessage: 1,
   maxInflightMessages: 1,
@@ -119,7 +125,7 @@ const minLimits: NodeLimits = {
 };
 
 /** Formats limits as a string, such as `segmentBytes=4096,chunkBytes=100`. */
-export function formatLimits(limits: Partial<NodeLimits>): string {
+export function formatLimits(limits: Partial<Limits>): string {
   return Object.entries(limits)
     .map(([name, value]) => `${name}=${value}`)
     .join(',');
@@ -129,7 +135,7 @@ export function formatLimits(limits: Partial<NodeLimits>): string {
  * Parses limits from a string such as `segmentBytes=4096,chunkBytes=100`. Throws a ChaosError if a
  * name is unknown or a limit is too low.
  */
-export function limitsFromText(text: string): Partial<NodeLimits> {
+export function limitsFromText(text: string): Partial<Limits> {
   const pairs = text.split(',').filter((pair) => pair !== '');
   return Object.fromEntries(pairs.map(parseLimit));
 }
@@ -137,7 +143,7 @@ export function limitsFromText(text: string): Partial<NodeLimits> {
 function parseLimit(pair: string): [name: string, value: number] {
   const [, name = '', digits] = /^(\w+)=(\d+)$/.exec(pair) ?? [];
   const value = Number(digits);
-  if (Object.hasOwn(minLimits, name) && Number.isSafeInteger(value) && value >= minLimits[name as keyof NodeLimits]) {
+  if (Object.hasOwn(minLimits, name) && Number.isSafeInteger(value) && value >= minLimits[name as keyof Limits]) {
     return [name, value];
   }
 

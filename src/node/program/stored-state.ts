@@ -5,6 +5,7 @@ import { type Clock, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { Disk, DiskFile } from '../../base/ports/disk.ts';
 import { checksum } from '../../raft/checksum.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
+import type { ChangeResult } from './commands.ts';
 import type { NodeState } from './node-state.ts';
 
 /**
@@ -28,18 +29,23 @@ interface StoredStateOptions {
 /**
  * Persists a node's state in a dedicated file, as a database would. The file starts with a full
  * copy of the state, followed by all later messages. Each record consists of a checksum, a
- * position, a length and the payload.
+ * position, the log ID or 0, a length and the payload.
  */
 export class StoredState {
   /** The position of the last durable message. */
   position = 0;
+  /** The ID of the log that the messages are from, if known. It is stored with each record. */
+  logId: number | null = null;
   /** The error that stopped all further writes, or null while the disk is healthy. */
   error: ChaosError | null = null;
+  /** By position, the results of the messages that were in the file when it was opened. */
+  readonly loadedResults = new Map<number, ChangeResult>();
   readonly #options: StoredStateOptions;
   readonly #path: string;
   #file: DiskFile | null = null;
   #endOffset = 0;
-  #pending: Uint8Array[] = [];
+  /** These payloads are the library's, and are kept without a copy until they are written. */
+  #pending: DeliveredMessage[] = [];
   #lastPendingPosition = 0;
   #writing: Promise<void> | null = null;
 
@@ -59,14 +65,15 @@ export class StoredState {
       return stored;
     }
 
-    for (const { position, payload, end } of readRecords(bytes)) {
+    for (const { position, logId, payload, end } of readRecords(bytes)) {
       const isFirstRecord = stored.#endOffset === 0;
       if (isFirstRecord) {
         state.restore(payload);
       } else {
-        state.apply({ position, payload });
+        stored.loadedResults.set(position, state.apply({ position, payload }));
       }
       stored.position = position;
+      stored.logId = logId === 0 ? null : logId;
       stored.#endOffset = end;
     }
     assert(stored.#endOffset > 0, () => `${stored.#path} must start with a full copy of the state`);
@@ -80,7 +87,7 @@ export class StoredState {
 
   /** Stores a message, batching it with others that arrive within a short window. */
   add({ position, payload }: DeliveredMessage): void {
-    this.#pending.push(encodeRecord(position, payload));
+    this.#pending.push({ position, payload });
     this.#lastPendingPosition = position;
     if (this.error === null) {
       this.#writing ??= this.#write();
@@ -92,7 +99,7 @@ export class StoredState {
     const { clock, disk, directory, state, onDurable } = this.#options;
     await this.#writing;
     const position = state.position;
-    const record = encodeRecord(position, state.snapshot());
+    const record = encodeRecord({ position, payload: state.snapshot() }, this.logId);
 
     // Write a new file and rename it, so that a crash leaves either the old or the new state.
     const tempPath = `${this.#path}.new`;
@@ -131,7 +138,7 @@ export class StoredState {
     try {
       while (this.#pending.length > 0) {
         await sleep(clock, batchWindowMs);
-        const bytes = concatBytes(this.#pending.splice(0));
+        const bytes = concatBytes(this.#pending.splice(0).map((message) => encodeRecord(message, this.logId)));
         const position = this.#lastPendingPosition;
         await toPromise<void>(clock, (done) => this.#file?.writeDurably(this.#endOffset, bytes, done));
         this.#endOffset += bytes.length;
@@ -148,29 +155,38 @@ export class StoredState {
 
 const writer = new ByteWriter(16 * 1024);
 
-function encodeRecord(position: number, payload: Uint8Array): Uint8Array {
+function encodeRecord({ position, payload }: DeliveredMessage, logId: number | null): Uint8Array {
   // The zero reserves the place of the checksum, which is filled in afterwards (little-endian).
-  const record = writer.clear().u32(0).u53(position).bytes(payload).finish();
+  const record = writer
+    .clear()
+    .u32(0)
+    .u53(position)
+    .u53(logId ?? 0)
+    .bytes(payload)
+    .finish();
   new DataView(record.buffer, record.byteOffset).setUint32(0, checksum(record, checksumBytes), true);
   return record;
 }
 
 /** Yields records, stopping at the first one that is incomplete or corrupt. */
-function* readRecords(bytes: Uint8Array): Generator<DeliveredMessage & { readonly end: number }> {
+function* readRecords(
+  bytes: Uint8Array,
+): Generator<DeliveredMessage & { readonly logId: number; readonly end: number }> {
   for (let start = 0; start + headerBytes <= bytes.length; ) {
     const reader = new ByteReader(bytes, start);
     const sum = reader.u32();
     const position = reader.u53();
+    const logId = reader.u53();
     const length = reader.u32();
     const end = start + headerBytes + length;
     if (end > bytes.length || checksum(bytes, start + checksumBytes, end) !== sum) {
       return;
     }
-    yield { position, payload: bytes.subarray(end - length, end), end };
+    yield { position, logId, payload: bytes.subarray(end - length, end), end };
     start = end;
   }
 }
 
 const checksumBytes = 4;
-/** The checksum, the position (u53) and the payload's length (u32). */
-const headerBytes = checksumBytes + 8 + 4;
+/** The checksum, the position and log ID (u53), and the payload's length (u32). */
+const headerBytes = checksumBytes + 8 + 8 + 4;

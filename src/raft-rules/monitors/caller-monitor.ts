@@ -97,6 +97,8 @@ export class CallerMonitor {
   readonly #allowedDeliveries = new Map<number, number>();
   /** The broadcasts of which an attempt has ended with an unknown outcome, by identity. */
   readonly #uncertainPayloads = new WeakSet<Uint8Array>();
+  /** For each session message, the number of calls on any node that have not definitely failed. */
+  readonly #openAttempts = new Map<number, number>();
 
   /** `check` is called with the result of each invariant check: a violation, or null. */
   constructor(check: (violation: RuleViolation | null) => void) {
@@ -235,15 +237,27 @@ export class CallerMonitor {
 
     const fingerprint = fingerprintOf(request.payload);
     this.#adjustAllowedDeliveries(fingerprint, 1);
+    this.#countAttempts(request.stamp, 1);
     return (result) => {
       if (result.ok) {
         const isDelivered = this.#isDeliveredAt(result.position, fingerprint, request.stamp);
         this.#check(checkAckDelivered(node, result.position, isDelivered));
       } else if (result.definite) {
-        this.#check(checkDefiniteFailure(node, this.#uncertainPayloads.has(request.payload)));
+        const hasOtherAttempt = this.#countAttempts(request.stamp, -1) > 0;
+        this.#check(checkDefiniteFailure(node, hasOtherAttempt || this.#uncertainPayloads.has(request.payload)));
         this.#useAllowedDelivery(node, fingerprint);
       }
     };
+  }
+
+  /** Adjusts the open attempts of a session message, and returns their new number. */
+  #countAttempts(stamp: SessionStamp | null, delta: number): number {
+    if (stamp === null) {
+      return 0;
+    }
+    const count = (this.#openAttempts.get(sessionKey(stamp)) ?? 0) + delta;
+    this.#openAttempts.set(sessionKey(stamp), count);
+    return count;
   }
 
   /** Records that a node's process is starting. The node has not read its disk yet. */

@@ -1,13 +1,25 @@
 // The encoding of log entries and of a snapshot's metadata, which is the same on disk and on the
 // wire. The order of kinds and fields is part of both formats.
 
-import type { Configuration, Entry, SessionRecord, SessionStamp, SnapshotMeta } from '../protocol/messages.ts';
+import type {
+  Configuration,
+  Entry,
+  SessionLimits,
+  SessionRecord,
+  SessionStamp,
+  SnapshotMeta,
+} from '../protocol/messages.ts';
 import { type Codec, enumOf, list, oneOf, optional, payload, record, text, u53 } from './values.ts';
 
 /** A message's optional session ID and sequence number. */
 export const stamp = optional(
   record<SessionStamp>((field) => ({ session: field(u53), sequence: field(u53), acknowledged: field(u53) })),
 );
+
+export const sessionLimits = record<SessionLimits>((field) => ({
+  maxSessions: field(u53),
+  maxPendingMessages: field(u53),
+}));
 
 const memberRole = enumOf(['voter', 'learner', 'incoming', 'outgoing', 'demoted']);
 export const configuration: Codec<Configuration> = list(
@@ -19,7 +31,7 @@ export const entries: Codec<readonly Entry[]> = list(
     noop: (field) => ({ kind: 'noop', term: field(u53) }),
     message: (field) => ({ kind: 'message', term: field(u53), payload: field(payload), stamp: field(stamp) }),
     configuration: (field) => ({ kind: 'configuration', term: field(u53), configuration: field(configuration) }),
-    session: (field) => ({ kind: 'session', term: field(u53) }),
+    session: (field) => ({ kind: 'session', term: field(u53), limits: field(sessionLimits) }),
     'log-id': (field) => ({ kind: 'log-id', term: field(u53), logId: field(u53) }),
   }),
 );
@@ -29,6 +41,7 @@ const sessions = list(
   record<SessionRecord>((field) => ({
     id: field(u53),
     lastUsed: field(u53),
+    maxPendingMessages: field(u53),
     acknowledged: field(u53),
     delivered: field(delivered),
   })),

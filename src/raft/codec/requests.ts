@@ -2,7 +2,7 @@
 // order of kinds, codes and fields is part of the peer protocol.
 
 import type { ClientRequest, ClientResponse, Request, RequestErrorCode, RequestReply } from '../protocol/messages.ts';
-import { configuration, stamp } from './entries.ts';
+import { configuration, sessionLimits, stamp } from './entries.ts';
 import { type Codec, enumOf, flag, list, oneOf, optional, payload, record, text, u53 } from './values.ts';
 
 const readIndex = optional(u53);
@@ -10,7 +10,7 @@ const request = oneOf<Request, 'type'>('type', {
   // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and
   // followers never forward such messages.
   broadcast: (field) => ({ type: 'broadcast', stamp: field(stamp), payload: field(payload) }),
-  'open-session': () => ({ type: 'open-session' }),
+  'open-session': (field) => ({ type: 'open-session', limits: field(sessionLimits) }),
   'transfer-leadership': (field) => ({ type: 'transfer-leadership', to: field(text) }),
   'change-membership': (field) => ({
     type: 'change-membership',
@@ -44,6 +44,7 @@ const errorCode = enumOf<RequestErrorCode>([
 ]);
 
 const success = record<RequestReply & { ok: true }>((field) => ({ ok: true, index: field(u53), position: field(u53) }));
+const session = optional(u53);
 const failure = record<RequestReply & { ok: false }>((field) => ({
   ok: false,
   code: field(errorCode),
@@ -57,11 +58,19 @@ const reply: Codec<RequestReply> = {
     flag.write(writer, value.ok);
     if (value.ok) {
       success.write(writer, value);
+      session.write(writer, value.session ?? null);
     } else {
       failure.write(writer, value);
     }
   },
-  read: (reader) => (flag.read(reader) ? success : failure).read(reader),
+  read: (reader) => {
+    if (!flag.read(reader)) {
+      return failure.read(reader);
+    }
+    const fields = success.read(reader);
+    const id = session.read(reader);
+    return id === null ? fields : { ...fields, session: id };
+  },
 };
 
 export const clientResponses = list(

@@ -45,8 +45,19 @@ export class GuardedStateMachine<Result> {
     );
   }
 
-  apply(message: DeliveredMessage): Result {
-    const action = () => `apply the message at position ${message.position}`;
+  storedResult(position: number): Result | undefined {
+    const machine = this.#machine;
+    const action = () => `report the stored result at position ${position}`;
+    const result = 'restoreFrom' in machine ? guardSync(action, () => machine.storedResult?.(position)) : undefined;
+    rejectPromiseResult(action, result);
+    return result;
+  }
+
+  apply({ position, payload }: DeliveredMessage): Result {
+    // The log's payload is a view into the buffer of a socket or a file on some nodes, and may
+    // still have to be sent or written.
+    const message = { position, payload: new Uint8Array(payload) };
+    const action = () => `apply the message at position ${position}`;
     const result = guardSync(action, () => this.#machine.apply(message));
     rejectPromiseResult(action, result);
     return result;

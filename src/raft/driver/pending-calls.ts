@@ -10,6 +10,8 @@ import type { RequestReply } from '../protocol/messages.ts';
 export interface LogPosition {
   readonly index: number;
   readonly position: number;
+  /** The ID of the session that the request has opened, if any. */
+  readonly session?: number;
 }
 
 /** A request id has the boot count in its high bits, and a sequence number in the low 32. */

@@ -22,18 +22,14 @@ export interface AppliedEntry {
   readonly reply: RequestReply;
 }
 
-export function applyEntry(applied: AppliedState, index: number, entry: Entry, maxSessions: number): AppliedEntry {
+export function applyEntry(applied: AppliedState, index: number, entry: Entry): AppliedEntry {
   switch (entry.kind) {
     case 'message':
       return entry.stamp === null
-        ? deliver(applied, index, entry.payload)
+        ? deliver(applied, index, entry.payload, false)
         : applySessionMessage(applied, index, entry.payload, entry.stamp);
     case 'session':
-      return successResult(
-        { position: applied.position, sessions: addSession(applied.sessions, index, maxSessions) },
-        index,
-        applied.position,
-      );
+      return openSession(applied, index, entry);
     case 'log-id':
     case 'noop':
     case 'configuration':
@@ -61,7 +57,7 @@ function applySessionMessage(
   const after = { position: applied.position, sessions };
 
   if (isNew) {
-    return deliver(after, index, payload);
+    return deliver(after, index, payload, true);
   }
   if (duplicate === undefined) {
     return failureResult(after, 'already-acknowledged');
@@ -88,36 +84,54 @@ function touchSession(
   stamp: SessionStamp,
   position: number | null,
 ): SessionRecord {
-  const acknowledged = Math.max(session.acknowledged, stamp.acknowledged, stamp.sequence - dedupWindowSize);
+  const { id, maxPendingMessages } = session;
+  const acknowledged = Math.max(session.acknowledged, stamp.acknowledged, stamp.sequence - maxPendingMessages);
   const delivered = session.delivered.filter(({ sequence }) => sequence > acknowledged);
   if (position !== null) {
     delivered.push({ sequence: stamp.sequence, position });
   }
-  return { id: session.id, lastUsed, acknowledged, delivered };
+  return { id, lastUsed, maxPendingMessages, acknowledged, delivered };
 }
 
 /**
- * The number of recent messages that a session remembers in order to answer retries. A retry of an
- * older message is rejected with `already-acknowledged`. The limit is low because every snapshot
- * contains all sessions.
+ * Returns the ID of the session that an entry opens: its index, or more. Indexes repeat after
+ * `recoverCluster`, but its term is the time in milliseconds. So the IDs of the new cluster are
+ * higher, unless the old one opened a million sessions per second.
  */
-export const dedupWindowSize = 100;
-
-/** Opens a session. At the limit, the least recently used one is evicted. */
-function addSession(sessions: readonly SessionRecord[], index: number, maxSessions: number): readonly SessionRecord[] {
-  const session: SessionRecord = { id: index, lastUsed: index, acknowledged: 0, delivered: [] };
-  if (sessions.length < maxSessions) {
-    return [...sessions, session];
-  }
-  const oldest = sessions.reduce((lru, other) => (other.lastUsed < lru.lastUsed ? other : lru));
-  return [...sessions.filter((other) => other !== oldest), session];
+export function nextSessionId(previousId: number, index: number, term: number): number {
+  return Math.max(previousId + 1, index, 1000 * (term - 1));
 }
 
-function deliver(applied: AppliedState, index: number, payload: Uint8Array): AppliedEntry {
+function openSession(
+  { position, sessions }: AppliedState,
+  index: number,
+  { term, limits: { maxSessions, maxPendingMessages } }: Entry & { readonly kind: 'session' },
+): AppliedEntry {
+  // Only a newer session evicts one, so the highest ID so far is always in the list.
+  const id = nextSessionId(sessions.at(-1)?.id ?? 0, index, term);
+  const session: SessionRecord = { id, lastUsed: index, maxPendingMessages, acknowledged: 0, delivered: [] };
+  return {
+    applied: { position, sessions: [...mostRecentlyUsed(sessions, maxSessions - 1), session] },
+    delivery: null,
+    reply: { ok: true, index, position, session: id },
+  };
+}
+
+/** Returns at most `count` of the sessions, in their order. */
+function mostRecentlyUsed(sessions: readonly SessionRecord[], count: number): readonly SessionRecord[] {
+  if (sessions.length <= count) {
+    return sessions;
+  }
+  const uses = new Float64Array(sessions.map(({ lastUsed }) => lastUsed)).sort();
+  const lastEvicted = uses[sessions.length - count - 1]!;
+  return sessions.filter(({ lastUsed }) => lastUsed > lastEvicted);
+}
+
+function deliver(applied: AppliedState, index: number, payload: Uint8Array, isInSession: boolean): AppliedEntry {
   const position = applied.position + 1;
   return {
     applied: { position, sessions: applied.sessions },
-    delivery: { index, position, payload },
+    delivery: { index, position, payload, isInSession },
     reply: { ok: true, index, position },
   };
 }

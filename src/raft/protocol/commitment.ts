@@ -59,7 +59,7 @@ function reduceUncommittedBytes(context: StepContext, before: State): void {
  * Advances the commit index and delivers the entries up to it. Returns the response for each entry.
  */
 export function commitTo(context: StepContext, index: number): RequestReply[] {
-  const { log, commitIndex, config } = context.state;
+  const { log, commitIndex } = context.state;
   assert(
     index > commitIndex && index <= log.last,
     () => `new commit index ${index} must be above ${commitIndex} and at most ${log.last}`,
@@ -69,7 +69,7 @@ export function commitTo(context: StepContext, index: number): RequestReply[] {
   const deliveries: Delivery[] = [];
   const replies: RequestReply[] = [];
   for (let entryIndex = commitIndex + 1; entryIndex <= index; entryIndex++) {
-    const result = applyEntry(applied, entryIndex, log.get(entryIndex), config.maxSessions);
+    const result = applyEntry(applied, entryIndex, log.get(entryIndex));
     applied = result.applied;
     if (result.delivery !== null) {
       deliveries.push(result.delivery);

@@ -76,6 +76,8 @@ export interface Delivery {
   readonly index: number;
   readonly position: number;
   readonly payload: Uint8Array;
+  /** Whether the message belongs to a session, so that a retry may ask for its result. */
+  readonly isInSession: boolean;
 }
 
 /**

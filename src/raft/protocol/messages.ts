@@ -130,7 +130,7 @@ export type Request =
        */
       readonly leaderTerm?: number;
     }
-  | { readonly type: 'open-session' }
+  | { readonly type: 'open-session'; readonly limits: SessionLimits }
   | { readonly type: 'transfer-leadership'; readonly to: NodeId }
   | {
       readonly type: 'change-membership';
@@ -161,12 +161,12 @@ export interface ClientResponse {
  * On success, `index` is the index of the request's log entry, and `position` is the position of
  * its message. A request that adds no entry, such as a read, gets the index of the latest entry
  * before it. Likewise, a request that delivers no message gets the position of the latest message
- * before it.
+ * before it. `session` is the ID of the session that the request has opened, if any.
  *
  * On failure, `definite` means that the request did not and will never take effect.
  */
 export type RequestReply =
-  | { readonly ok: true; readonly index: number; readonly position: number }
+  | { readonly ok: true; readonly index: number; readonly position: number; readonly session?: number }
   | { readonly ok: false; readonly code: RequestErrorCode; readonly definite: boolean };
 
 export type RequestErrorCode =
@@ -230,10 +230,7 @@ export type MemberRole =
 /** All members, sorted by id. */
 export type Configuration = readonly Member[];
 
-/**
- * A log entry. A leader begins its term with a no-op (section 8). The index of a `session` entry is
- * the session's id.
- */
+/** A log entry. A leader begins its term with a no-op (section 8). */
 export type Entry =
   /**
    * The first log entry (index 1). It has no effect, but carries a random ID that distinguishes
@@ -248,7 +245,7 @@ export type Entry =
       readonly stamp: SessionStamp | null;
     }
   | { readonly kind: 'configuration'; readonly term: number; readonly configuration: Configuration }
-  | { readonly kind: 'session'; readonly term: number };
+  | { readonly kind: 'session'; readonly term: number; readonly limits: SessionLimits };
 
 export function payloadBytesOf(entry: Entry): number {
   return entry.kind === 'message' ? entry.payload.length : 0;
@@ -276,6 +273,20 @@ export interface SessionStamp {
   readonly acknowledged: number;
 }
 
+/**
+ * How much the cluster remembers to recognize retries. The limits of the node that opens a session
+ * go into the log, so nodes with different settings still deliver the same messages.
+ */
+export interface SessionLimits {
+  /** Opening a session evicts the least recently used ones beyond this number. */
+  readonly maxSessions: number;
+  /**
+   * The number of a session's latest messages that can be retried. A retry of an older one is
+   * rejected with `already-acknowledged`.
+   */
+  readonly maxPendingMessages: number;
+}
+
 /** The state of a client's session. It is the same on all nodes. */
 export interface SessionRecord {
   readonly id: number;
@@ -284,6 +295,7 @@ export interface SessionRecord {
    * recently used one is evicted.
    */
   readonly lastUsed: number;
+  readonly maxPendingMessages: number;
   readonly acknowledged: number;
   /**
    * The positions of the session's delivered messages whose sequence numbers are above

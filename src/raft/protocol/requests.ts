@@ -183,7 +183,7 @@ function appendRequests(context: StepContext, origin: NodeId, requests: readonly
         pending.push({ index: log.last + entries.length, origin, requestId });
         break;
       case 'open-session':
-        entries.push({ kind: 'session', term });
+        entries.push({ kind: 'session', term, limits: request.limits });
         pending.push({ index: log.last + entries.length, origin, requestId });
         break;
       case 'transfer-leadership':

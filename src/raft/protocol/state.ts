@@ -59,8 +59,6 @@ export interface ProtocolConfig {
    * covered them.
    */
   readonly keptBytes: number;
-  /** The maximum number of sessions. It must be the same on all nodes. */
-  readonly maxSessions: number;
   /**
    * Whether a node asks the others for a prevote before it starts an election (dissertation,
    * section 9.6).

@@ -1,13 +1,12 @@
 // The client's side of a session; protocol/applied.ts has the cluster's. Each message gets a
 // sequence number, by which the cluster recognizes a retry. The cluster remembers only the last
-// `dedupWindowSize` numbers, so a session never runs further than that ahead of its oldest
+// `maxPendingMessages` numbers, so a session never runs further than that ahead of its oldest
 // unanswered message.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { checkTimeout } from '../config-validation.ts';
 import { RaftError } from '../errors.ts';
 import type { AppliedMessage } from '../local-application.ts';
-import { dedupWindowSize } from '../protocol/applied.ts';
 import type { SessionStamp } from '../protocol/messages.ts';
 import { copyPayload } from './message-bytes.ts';
 import { Waiters } from './waiters.ts';
@@ -16,6 +15,7 @@ import { Waiters } from './waiters.ts';
 export interface SessionDeps<Result> {
   readonly clock: Clock;
   readonly defaultTimeoutMs: number;
+  readonly maxPendingMessages: number;
   /**
    * Counts a pending message's memory toward the node's limit until `wait` settles. Rejects with
    * `overloaded` if the limit would be exceeded.
@@ -23,9 +23,15 @@ export interface SessionDeps<Result> {
   trackPending<T>(bytes: number, wait: () => Promise<T>): Promise<T>;
   /**
    * Sends a message with its stamp (session and sequence number), retrying until it is answered.
-   * Resolves to the message's position.
+   * Resolves to the message's position. No error is `definite` if the message `mayBeDelivered`
+   * because of an earlier call.
    */
-  send(payload: Uint8Array, stamp: SessionStamp, timeoutMs: number): Promise<number>;
+  send(
+    payload: Uint8Array,
+    stamp: SessionStamp,
+    timeoutMs: number,
+    earlier: { readonly mayBeDelivered: boolean },
+  ): Promise<number>;
   /**
    * Broadcasts a message by calling `broadcast`, then waits for the state machine's result for that
    * message.
@@ -61,8 +67,8 @@ export class Session<Result = unknown> {
    * position. Rejects with:
    * - `timeout`: the message may still be delivered, but at most once. To resend without a
    *   duplicate, use the method `message()`.
-   * - `overloaded`: the session has 100 unanswered messages, and none was answered in time. This
-   *   message was not sent.
+   * - `overloaded`: the session has `maxPendingMessages` unanswered messages, and none was answered
+   *   in time. This message was not sent.
    * - `session-expired`: the session was idle for too long and was evicted to make room for others.
    *   The message may or may not have been delivered.
    */
@@ -80,19 +86,27 @@ export class Session<Result = unknown> {
    * `Raft.apply`.
    */
   async apply(payload: Uint8Array, timeoutMs: number = this.#ports.defaultTimeoutMs): Promise<AppliedMessage<Result>> {
-    return await this.#ports.broadcastAndApply((remainingMs) => this.broadcast(payload, remainingMs), timeoutMs);
+    const message = this.message(payload);
+    try {
+      return await message.apply(timeoutMs);
+    } finally {
+      message.abandon();
+    }
   }
 
   /**
    * Creates a message that can be rebroadcast after a timeout and will still be delivered only
    * once.
    */
-  message(payload: Uint8Array): SessionMessage {
+  message(payload: Uint8Array): SessionMessage<Result> {
     const copy = copyPayload(payload);
     return new SessionMessage(this.#ports.defaultTimeoutMs, {
       reserveSequence: (timeoutMs) => this.#reserveSequence(copy.length, timeoutMs),
-      send: (sequence, timeoutMs) =>
-        this.#ports.send(copy, { session: this.id, sequence, acknowledged: this.#oldestPending() - 1 }, timeoutMs),
+      send: (sequence, timeoutMs, mayBeDelivered) => {
+        const stamp = { session: this.id, sequence, acknowledged: this.#oldestPending() - 1 };
+        return this.#ports.send(copy, stamp, timeoutMs, { mayBeDelivered });
+      },
+      broadcastAndApply: (broadcast, timeoutMs) => this.#ports.broadcastAndApply(broadcast, timeoutMs),
       release: (sequence) => this.#release(sequence),
     });
   }
@@ -110,7 +124,7 @@ export class Session<Result = unknown> {
 
     const poll = () => (this.#isFull() ? null : this.#nextSequence());
     const onTimeout = () => {
-      throw sessionFullError(timeoutMs);
+      throw sessionFullError(this.#ports.maxPendingMessages, timeoutMs);
     };
     const wait = () => this.#waiters.until(poll, { timeoutMs, onTimeout });
     const sequence = this.#isFull() ? await this.#ports.trackPending(bytes, wait) : this.#nextSequence();
@@ -131,13 +145,12 @@ export class Session<Result = unknown> {
   }
 
   #isFull(): boolean {
-    return this.#oldestPending() + dedupWindowSize <= this.#lastSequence + 1;
+    return this.#oldestPending() + this.#ports.maxPendingMessages <= this.#lastSequence + 1;
   }
 
   /**
    * Returns the lowest sequence number whose outcome is unknown, or the next sequence number if
-   * there is none. The cluster detects duplicates only within a window of 100 sequence numbers, so
-   * the session must not get 100 or more ahead of this one.
+   * there is none.
    */
   #oldestPending(): number {
     const [oldest] = this.#unacknowledged;
@@ -146,9 +159,9 @@ export class Session<Result = unknown> {
 }
 
 /** The session operations that a `SessionMessage` depends on. */
-interface SessionHandle {
+interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndApply'> {
   reserveSequence(timeoutMs: number): Promise<{ readonly sequence: number; readonly remainingMs: number }>;
-  send(sequence: number, timeoutMs: number): Promise<number>;
+  send(sequence: number, timeoutMs: number, mayBeDelivered: boolean): Promise<number>;
   release(sequence: number): void;
 }
 
@@ -156,27 +169,44 @@ interface SessionHandle {
  * A message within a session. It keeps its sequence number, so it is delivered only once no matter
  * how many times it is broadcast.
  */
-export class SessionMessage {
+export class SessionMessage<Result = unknown> {
   readonly #defaultTimeoutMs: number;
-  readonly #session: SessionHandle;
+  readonly #session: SessionHandle<Result>;
   #sequence: number | null = null;
   #inFlight: Promise<number> | null = null;
   #position: number | null = null;
+  #applied: AppliedMessage<Result> | null = null;
+  /** Whether any call so far has ended with an unknown outcome. */
+  #mayBeDelivered = false;
   #isAbandoned = false;
 
   /** @internal */
-  constructor(defaultTimeoutMs: number, session: SessionHandle) {
+  constructor(defaultTimeoutMs: number, session: SessionHandle<Result>) {
     this.#defaultTimeoutMs = defaultTimeoutMs;
     this.#session = session;
   }
 
   /**
-   * Like `Session.broadcast`. May be called again after `timeout` or any other error that is not
-   * `definite`. Concurrent calls share the same outcome. The session can send at most 99 more
-   * messages until this message's outcome is known or `abandon` is called.
+   * Like `Session.broadcast`, but may be called again after an error. An error is `definite` only
+   * if no call so far can take effect. Concurrent calls share the same outcome. The message is
+   * pending in its session until a call succeeds or `abandon` is called.
    */
   async broadcast(timeoutMs: number = this.#defaultTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
+    const position = await this.#commit(timeoutMs);
+    this.#release();
+    return position;
+  }
+
+  /** Like `broadcast`, but also waits for the state machine's result. Each call gets the first. */
+  async apply(timeoutMs: number = this.#defaultTimeoutMs): Promise<AppliedMessage<Result>> {
+    this.#applied ??= await this.#session.broadcastAndApply((remainingMs) => this.#commit(remainingMs), timeoutMs);
+    // Only now may the cluster forget the result, which this node might have needed a snapshot for.
+    this.#release();
+    return this.#applied;
+  }
+
+  async #commit(timeoutMs: number): Promise<number> {
     if (this.#position !== null) {
       return this.#position;
     }
@@ -191,12 +221,15 @@ export class SessionMessage {
   }
 
   /**
-   * Abandons the message, so that it no longer counts toward the session's limit of 100 unanswered
-   * messages. The message cannot be broadcast again, but an earlier broadcast may still take
-   * effect.
+   * Abandons the message, so that it no longer counts toward the session's `maxPendingMessages`.
+   * The message cannot be broadcast again, but an earlier broadcast may still take effect.
    */
   abandon(): void {
     this.#isAbandoned = true;
+    this.#release();
+  }
+
+  #release(): void {
     if (this.#sequence !== null) {
       this.#session.release(this.#sequence);
     }
@@ -216,8 +249,9 @@ export class SessionMessage {
     }
 
     try {
-      this.#position = await this.#session.send(this.#sequence, remainingMs);
+      this.#position = await this.#session.send(this.#sequence, remainingMs, this.#mayBeDelivered);
     } catch (error) {
+      this.#mayBeDelivered = !(error instanceof RaftError && error.definite);
       // Abandon the message if its session has expired or the cluster no longer tracks its sequence
       // number. Every retry would fail in the same way.
       if (error instanceof RaftError && finalCodes.includes(error.code)) {
@@ -225,15 +259,14 @@ export class SessionMessage {
       }
       throw error;
     }
-    this.#session.release(this.#sequence);
     return this.#position;
   }
 }
 
 const finalCodes = ['session-expired', 'already-acknowledged'];
 
-function sessionFullError(timeoutMs: number): RaftError {
-  const message = `the session has ${dedupWindowSize} pending messages, and none completed within ${timeoutMs} ms`;
+function sessionFullError(pending: number, timeoutMs: number): RaftError {
+  const message = `the session has ${pending} pending messages, and none completed within ${timeoutMs} ms`;
   return new RaftError('overloaded', message, true, {
     remedy: 'Retry later, or call `abandon` on messages that have timed out.',
   });

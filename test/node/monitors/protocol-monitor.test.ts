@@ -110,7 +110,13 @@ it('reports a session whose acknowledged sequence number decreases', () => {
   const { state } = recover({ ...smallConfig, id: 'n1', initial: members('n1') }, empty, 0);
   const { onStep: stepped } = new ProtocolMonitor((violations) => reported.push(violations)).observer('n1', () => 0);
   const knowing = (acknowledged: number): State => {
-    return { ...state, applied: { position: 0, sessions: [{ id: 5, lastUsed: 5, acknowledged, delivered: [] }] } };
+    return {
+      ...state,
+      applied: {
+        position: 0,
+        sessions: [{ id: 5, lastUsed: 5, maxPendingMessages: 100, acknowledged, delivered: [] }],
+      },
+    };
   };
   stepped(knowing(3), knowing(4), [], []);
   expect(reported).toEqual([]);

@@ -82,7 +82,13 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
     scenario('keeps a snapshot, and the entries after it', async (use) => {
       await use.open();
       await use.life.commit(appending(1, ...[1, 2, 3, 4, 5].map((at) => message(1, `${at}`))));
-      const session = { id: 1, lastUsed: 2, acknowledged: 0, delivered: [{ sequence: 1, position: 2 }] };
+      const session = {
+        id: 1,
+        lastUsed: 2,
+        maxPendingMessages: 100,
+        acknowledged: 0,
+        delivered: [{ sequence: 1, position: 2 }],
+      };
       const snapshot = snapshotOf(3, 1, { sessions: [session] });
       await use.life.save(snapshot, bytes(10));
       expect(await use.durable()).toEqual({

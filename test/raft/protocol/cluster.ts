@@ -348,7 +348,11 @@ export class ProtocolCluster {
   answer(name: NodeId, requestId: number, reply: RequestReply): void {
     this.invariants.answered(name, requestId, reply);
     this.answers.set(requestId, reply);
-    this.#callers.get(requestId)?.(reply, this.member(name).delivered.length);
+    // The core speaks only for one attempt of a session's message. `Raft` adds up all of them.
+    const request = this.pendingRequests.get(requestId)?.request;
+    const isAttempt = request !== 'read' && request?.type === 'broadcast' && request.stamp !== null;
+    const result = isAttempt && !reply.ok ? { ...reply, definite: false } : reply;
+    this.#callers.get(requestId)?.(result, this.member(name).delivered.length);
     this.#checkInvariants();
   }
 

@@ -58,7 +58,6 @@ export const schedules: fc.Arbitrary<Schedule> = fc.record({
     checkQuorum: fc.boolean(),
     keptEntries: fc.constantFrom(0, 3),
     keptBytes: fc.constantFrom(3, 1_000_000),
-    maxSessions: fc.constantFrom(1, 3),
   }),
   events: fc.array(scheduleEvent, { minLength: 30, maxLength: 400, size: 'max' }),
 });
@@ -77,7 +76,8 @@ class SessionClient {
 
   open(name: NodeId, requestId: number): void {
     this.#opening.push(requestId);
-    this.#cluster.request(name, requestId, { type: 'open-session' });
+    const limits = { maxSessions: 1 + (requestId % 3), maxPendingMessages: 100 };
+    this.#cluster.request(name, requestId, { type: 'open-session', limits });
   }
 
   send(name: NodeId, requestId: number, pick: number): void {
@@ -101,7 +101,7 @@ class SessionClient {
       if (reply === undefined) {
         this.#opening.push(requestId);
       } else if (reply.ok) {
-        [this.#session, this.#sent, this.#last] = [reply.index, [], 0];
+        [this.#session, this.#sent, this.#last] = [reply.session ?? null, [], 0];
       }
     }
   }

@@ -5,10 +5,10 @@ import { beat, broadcastMany, led, three } from './scenes.ts';
 
 /** Opens a session at `name`: its id. */
 function open(cluster: ProtocolCluster, name: NodeId, requestId: number): number {
-  cluster.request(name, requestId, { type: 'open-session' });
+  cluster.request(name, requestId, { type: 'open-session', limits: { maxSessions: 3, maxPendingMessages: 100 } });
   cluster.settle();
   const reply = cluster.answers.get(requestId);
-  return reply?.ok ? reply.index : 0;
+  return reply?.ok ? reply.session! : 0;
 }
 
 function send(
@@ -74,7 +74,7 @@ describe('a session (dissertation, section 6.3)', () => {
     send(cluster, 'a', 14, [session, 1, 0]);
     cluster.settle();
     expect(cluster.state('b').applied.sessions).toEqual([
-      { id: session, lastUsed: 6, acknowledged: 2, delivered: [{ sequence: 3, position: 3 }] },
+      { id: session, lastUsed: 6, maxPendingMessages: 100, acknowledged: 2, delivered: [{ sequence: 3, position: 3 }] },
     ]);
     expect(cluster.answers.get(14)).toEqual({ ok: false, code: 'already-acknowledged', definite: false });
     expect(cluster.delivered('b')).toHaveLength(3);

@@ -31,7 +31,6 @@ export const smallConfig = {
   keptEntries: 0,
   readsLogFromDisk: false,
   keptBytes: 1_000_000,
-  maxSessions: 3,
   preVote: false,
   checkQuorum: false,
   minElectionTimeoutMs: 100,

@@ -51,7 +51,11 @@ export class Scene {
     broadcast: ([name = '', text = '']) =>
       this.#submit(`broadcast ${text}`, (cluster, id) => cluster.broadcast(name, id, text)),
     read: ([name = '']) => this.#submit(`read at ${name}`, (cluster, id) => cluster.read(name, id)),
-    'open-session': ([name = '']) => this.#request(name, 'open session', { type: 'open-session' }),
+    'open-session': ([name = '']) =>
+      this.#request(name, 'open session', {
+        type: 'open-session',
+        limits: { maxSessions: 3, maxPendingMessages: 100 },
+      }),
     /**
      * `send a 2 1 0 x`: the message x, which is number 1 of session 2, whose client knows the
      * responses up to 0.

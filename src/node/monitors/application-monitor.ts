@@ -1,0 +1,103 @@
+// Checks what the Raft library hands to the application: payloads, results, backups and the log ID.
+// leadership-monitor.ts checks what it says about leaders.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
+import type { NodeId } from '../../raft/protocol/messages.ts';
+import type { AppliedState } from '../../raft/protocol/state.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { ApplicationObserver } from '../program/node-observer.ts';
+
+export class ApplicationMonitor {
+  readonly #onViolation: (violation: RuleViolation) => void;
+  /** The highest commit index of any node, and the sessions as of that entry. */
+  #commitIndex = 0;
+  #committed: AppliedState = { position: 0, sessions: [] };
+  /** By position, the result of each message on the first node that applied it. */
+  readonly #results = new Map<number, unknown>();
+  /** By position, the term of each message's entry. */
+  readonly #terms = new Map<number, number>();
+  #logId: number | null = null;
+
+  constructor(onViolation: (violation: RuleViolation) => void) {
+    this.#onViolation = onViolation;
+  }
+
+  stepped({ after: { commitIndex, applied, log }, effects }: ObservedStep): void {
+    if (commitIndex <= this.#commitIndex) {
+      return;
+    }
+    this.#commitIndex = commitIndex;
+    this.#committed = applied;
+    const deliveries = effects.flatMap((effect) => (effect.type === 'deliver' ? effect.deliveries : []));
+    for (const { index, position } of deliveries.filter((delivery) => delivery.index >= log.first)) {
+      this.#terms.set(position, log.get(index).term);
+    }
+  }
+
+  /** Creates the observer for a node that is starting. */
+  observer(node: NodeId): ApplicationObserver {
+    const report = (rule: ProtocolRule, problem: string): void =>
+      this.#onViolation({ rule, nodes: [node], sentence: `${node} ${problem}` });
+    let isRestoring = false;
+
+    return {
+      onApplied: ({ position, payload }, result) => {
+        if (payload.buffer.byteLength !== payload.length) {
+          report('same-delivery', `delivers the message at position ${position} as a view into a larger buffer`);
+        }
+        if (!this.#results.has(position)) {
+          this.#results.set(position, result);
+        }
+      },
+
+      onRestoring: (hasBegun) => {
+        isRestoring = hasBegun;
+      },
+      onQuery: () => {
+        if (isRestoring) {
+          report('fresh-read', 'serves a read while its state machine is restoring a snapshot');
+        }
+      },
+
+      onResult: ({ position, result }) => {
+        if (this.#isInSession(position) && !isDeepStrictEqual(result, this.#results.get(position))) {
+          report('delivered-once', `returns another result than the first for the message at position ${position}`);
+        }
+      },
+      onResultUnknown: (position) => {
+        if (this.#isInSession(position)) {
+          report('spurious-error', `lacks the result at position ${position}, which its session has not acknowledged`);
+        }
+      },
+
+      onLeaderMessage: (term, position) => {
+        const appendedIn = this.#terms.get(position) ?? term;
+        if (appendedIn !== term) {
+          report('current-leader', `gets a message of its job of term ${term} appended in term ${appendedIn}`);
+        }
+      },
+
+      onBackup: () => {
+        const committed = this.#committed.position;
+        return (position) => {
+          if (position < committed) {
+            report('fresh-read', `backs up ${position} messages, although ${committed} were committed before the call`);
+          }
+        };
+      },
+
+      onLogId: (logId) => {
+        this.#logId ??= logId;
+        if (logId !== null && logId !== this.#logId) {
+          report('same-delivery', `reports the log ID ${logId}, although the cluster's is ${this.#logId}`);
+        }
+      },
+    };
+  }
+
+  /** Whether a session still remembers the message. If so, no node may have forgotten it. */
+  #isInSession(position: number): boolean {
+    return this.#committed.sessions.some(({ delivered }) => delivered.some((message) => message.position === position));
+  }
+}

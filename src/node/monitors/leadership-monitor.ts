@@ -1,0 +1,103 @@
+// Checks `onLeaderChange` and `whileLeading` against the steps of one node, from its start to its
+// end. The library calls the application between steps, so a step is judged at the next one.
+
+import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
+import type { LeaderChange } from '../../raft/config.ts';
+import type { Leadership } from '../../raft/driver/leadership.ts';
+import type { NodeId } from '../../raft/protocol/messages.ts';
+import { leaderOf, type State } from '../../raft/protocol/state.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { LeadershipObserver } from '../program/node-observer.ts';
+
+type Job = Pick<Leadership, 'term' | 'signal'>;
+
+export class LeadershipMonitor implements LeadershipObserver {
+  readonly #node: NodeId;
+  readonly #onViolation: (violation: RuleViolation) => void;
+  #state: State | null = null;
+  /** Whether the application listens to leader changes, and is waiting in `whileLeading`. */
+  #isInterested = false;
+  #announced: LeaderChange = { term: 0, leader: null };
+  #job: Job | null = null;
+  #lastToken = 0;
+  /** The position that this node had committed when it last was not the leader. */
+  #inheritedPosition = 0;
+  /** A job begins with a read, so one that is pending or has failed excuses a delay. */
+  #unsuccessfulReads = 0;
+
+  constructor(node: NodeId, onViolation: (violation: RuleViolation) => void) {
+    this.#node = node;
+    this.#onViolation = onViolation;
+  }
+
+  stepped({ before, after }: ObservedStep): void {
+    this.#state = after;
+    if (after.role.name !== 'leader') {
+      this.#inheritedPosition = after.applied.position;
+    }
+    if (!this.#isInterested) {
+      return;
+    }
+
+    const { term } = before;
+    const leader = leaderOf(before);
+    if (leader !== this.#announced.leader || (leader !== null && term !== this.#announced.term)) {
+      this.#report('application', `has not told its application that ${leader ?? 'no known node'} leads term ${term}`);
+    }
+
+    const job = this.#job;
+    if (job !== null && !job.signal.aborted && !leads(before, job.term)) {
+      this.#report('current-leader', `has not aborted its job of term ${job.term}, which it no longer leads`);
+    }
+    if (job === null && leads(before, term) && this.#lastToken < term && this.#unsuccessfulReads === 0) {
+      this.#report('stalled', `leads term ${term}, but does not start its leader-only job`);
+    }
+  }
+
+  /** Records the start of a read. Returns the function to call if it succeeds. */
+  onRead(): () => void {
+    this.#unsuccessfulReads++;
+    return () => {
+      this.#unsuccessfulReads--;
+    };
+  }
+
+  onInterest(isInterested: boolean): void {
+    this.#isInterested = isInterested;
+  }
+
+  onLeaderChange(change: LeaderChange): void {
+    const { term, leader } = this.#announced;
+    if (change.term < term || (change.term === term && change.leader === leader)) {
+      this.#report('application', `announces a leader change in term ${change.term} that is not new`);
+    }
+    this.#announced = change;
+  }
+
+  onJobStart(job: Job, position: number): void {
+    const state = this.#state;
+    const start = `starts a leader-only job with the fencing token ${job.term}`;
+    if (state?.role.name !== 'leader' || state.term !== job.term) {
+      this.#report('current-leader', `${start}, but does not lead that term`);
+    } else if (state.commitIndex < state.role.termStart || position < this.#inheritedPosition) {
+      this.#report('fresh-read', `${start} before it has applied the messages of earlier leaders`);
+    }
+    if (this.#job !== null || job.term <= this.#lastToken) {
+      this.#report('current-leader', `${start}, which overlaps or repeats its job of term ${this.#lastToken}`);
+    }
+    this.#job = job;
+    this.#lastToken = job.term;
+  }
+
+  onJobEnd(): void {
+    this.#job = null;
+  }
+
+  #report(rule: ProtocolRule, problem: string): void {
+    this.#onViolation({ rule, nodes: [this.#node], sentence: `${this.#node} ${problem}` });
+  }
+}
+
+function leads(state: State, term: number): boolean {
+  return state.role.name === 'leader' && state.term === term;
+}

@@ -1,0 +1,77 @@
+import { nowMs, sleep } from '../../base/ports/clock.ts';
+import type { Leadership } from '../../raft/driver/leadership.ts';
+import type { RaftError } from '../../raft/errors.ts';
+import type { Raft } from '../../raft/raft.ts';
+import type { ApplicationContext } from './application-context.ts';
+import type { ChangeResult } from './commands.ts';
+import { nodeTimeouts } from './settings.ts';
+import { directAccess, type StateAccess } from './state-access.ts';
+
+type Sender = Pick<Leadership<ChangeResult>, 'apply' | 'broadcast'>;
+
+/**
+ * Sends the clients' messages as those of a leader-only job. The job is careless: it is slow to
+ * end, and its `Leadership` stays in use until a message is rejected with `deposed`.
+ */
+export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationContext): StateAccess {
+  const { clock, observer } = context.ports;
+  const { requestMs } = nodeTimeouts(context.settings.timing);
+  const direct = directAccess(raft, observer?.application);
+  let leaderships: readonly Leadership<ChangeResult>[] = [];
+  runJobs(raft, context, (leadership) => {
+    leaderships = [...leaderships.slice(-1), leadership];
+  }).catch(context.onFatalError);
+
+  async function send<Sent extends { readonly position: number }>(
+    call: (sender: Sender, timeoutMs: number) => Promise<Sent>,
+  ): Promise<Sent> {
+    const deadlineMs = nowMs(clock) + requestMs;
+    const [oldest] = leaderships;
+    if (oldest === undefined) {
+      return await call(raft, requestMs);
+    }
+    try {
+      const sent = await call(oldest, requestMs);
+      observer?.application.onLeaderMessage(oldest.term, sent.position);
+      return sent;
+    } catch (error) {
+      if ((error as RaftError).code !== 'deposed' || !oldest.signal.aborted) {
+        throw error;
+      }
+      leaderships = leaderships.filter((leadership) => leadership !== oldest);
+      return await call(raft, Math.max(1, deadlineMs - nowMs(clock)));
+    }
+  }
+
+  return {
+    read: direct.read,
+    apply: (payload) => send((sender, timeoutMs) => sender.apply(payload, timeoutMs)),
+    broadcast: async (payload, stamp) => {
+      if (stamp !== undefined) {
+        return await direct.broadcast(payload, stamp);
+      }
+      const sent = await send(async (sender, timeoutMs) => ({ position: await sender.broadcast(payload, timeoutMs) }));
+      return sent.position;
+    },
+  };
+}
+
+async function runJobs(
+  raft: Raft<ChangeResult>,
+  { ports: { clock, observer }, settings, state }: ApplicationContext,
+  onStart: (leadership: Leadership<ChangeResult>) => void,
+): Promise<void> {
+  observer?.leadership.onInterest(true);
+  await raft.whileLeading(async (leadership) => {
+    const { signal } = leadership;
+    observer?.leadership.onJobStart(leadership, state.position);
+    onStart(leadership);
+
+    await clock.promise((resolve) => signal.addEventListener('abort', resolve));
+    await sleep(clock, settings.timing.heartbeatIntervalMs);
+    observer?.leadership.onJobEnd();
+    // A job that has lost its leadership may fail, and must still be started again.
+    signal.throwIfAborted();
+  });
+  observer?.leadership.onInterest(false);
+}

@@ -1,0 +1,135 @@
+// Uses of the API that once broke its guarantees, on real sockets and files.
+
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { type Raft, type RaftConfig, recoverCluster, type StateMachine } from '../../src/raft/index.ts';
+import { bytes, configs, eventually, newDirectory, received, started } from './rafts.ts';
+
+type Three = [Raft, Raft, Raft];
+const empty = new Uint8Array();
+const compaction = { snapshotEvery: 5, keptEntries: 0 };
+const kill = (raft: Raft) => raft.stop({ graceful: false });
+const stamp = (session: number, sequence: number) => ({ session, sequence, acknowledged: sequence - 1 });
+
+/** Its result is its live state, which later messages change. */
+function counter(): StateMachine {
+  const state = { count: 0 };
+  return {
+    apply: () => Object.assign(state, { count: state.count + 1 }),
+    snapshot: () => new Uint8Array(Uint32Array.of(state.count).buffer),
+    restore: (snapshot) => void Object.assign(state, { count: new Uint32Array(snapshot.buffer)[0] }),
+  };
+}
+
+async function startOne(config: RaftConfig | undefined, more: Partial<RaftConfig> = {}): Promise<Raft> {
+  const [raft] = await started([{ ...config!, stateMachine: counter(), ...more }]);
+  return raft!;
+}
+
+async function compact(raft: Raft): Promise<void> {
+  const { lastIndex } = raft.status();
+  while (raft.status().snapshotIndex <= lastIndex) {
+    await raft.broadcast(empty);
+  }
+}
+
+it('every node and every reader gets a payload of its own', async () => {
+  const seen: number[][] = [];
+  const apply: StateMachine['apply'] = ({ payload }) => {
+    seen.push([...new Uint8Array(payload.buffer)]);
+    payload.fill(0);
+  };
+  const rafts = await started(await configs(3, () => ({ stateMachine: { ...counter(), apply } })));
+  await rafts[0]!.broadcast(Uint8Array.of(1, 2));
+  for (const raft of [...rafts, ...rafts]) {
+    apply((await raft.deliveries().next()).value);
+  }
+  expect(seen).toEqual(Array(9).fill([1, 2]));
+});
+
+describe('a retry in a session', () => {
+  it('gets the first result on another node, from a snapshot, and after a restart', async () => {
+    const all = await configs(3, () => ({ stateMachine: counter(), compaction }));
+    const [n1, n2] = (await started(all.slice(0, 2))) as Three;
+    const { id } = await n1.openSession();
+    const take = (raft: Raft) => raft.apply(empty, undefined, stamp(id, 1));
+    const first = { position: 1, result: { count: 1 } };
+    expect(await take(n1)).toEqual(first);
+
+    await compact(n1);
+    await compact(n2);
+    expect(await take(n2)).toEqual(first);
+    expect(await take(await startOne(all[2]))).toEqual(first);
+    await kill(n1);
+    expect(await take(await startOne(all[0]))).toEqual(first);
+  });
+
+  it('has no definite error while an earlier attempt may be delivered', async () => {
+    const all = await configs(2);
+    const rafts = await started(all);
+    await rafts[0]!.read();
+    const index = rafts.findIndex((raft) => raft.status().role === 'leader');
+    const leader = rafts[index]!;
+    const session = await leader.openSession();
+    const message = session.message(bytes('pay'));
+    await kill(rafts[1 - index]!);
+    await expect(message.broadcast(100)).rejects.toMatchObject({ definite: false });
+
+    await eventually(() => leader.status().leader === null);
+    const unknown = { code: 'no-leader', definite: false };
+    await expect(message.broadcast(100)).rejects.toMatchObject(unknown);
+    await expect(leader.broadcast(bytes('pay'), 100, stamp(session.id, 1))).rejects.toMatchObject(unknown);
+    await expect(session.broadcast(bytes('other'), 100)).rejects.toMatchObject({ definite: true });
+    expect(await received(await startOne(all[1 - index]), 1)).toEqual(['pay']);
+  });
+});
+
+it('the limits of sessions are settings, and changing them does not change the past', async () => {
+  const [config] = await configs(1);
+  const before = await startOne(config, { sessions: { maxSessions: 1001, maxPendingMessages: 1 } });
+  const { id } = await before.openSession();
+  await Promise.all(Array.from({ length: 1000 }, () => before.openSession()));
+  const send = (raft: Raft, sequence: number) =>
+    raft.broadcast(empty, undefined, { session: id, sequence, acknowledged: 0 });
+  expect([await send(before, 1), await send(before, 2)]).toEqual([1, 2]);
+  await expect(send(before, 1)).rejects.toMatchObject({ code: 'already-acknowledged' });
+  await kill(before);
+
+  const after = await startOne(config, { sessions: { maxSessions: 1 } });
+  expect(await send(after, 2)).toBe(2);
+  await after.openSession();
+  await expect(send(after, 3)).rejects.toMatchObject({ code: 'session-expired' });
+  await expect(startOne(config, { sessions: { maxSessions: 1e6 } })).rejects.toMatchObject({ code: 'bad-config' });
+});
+
+it('session IDs and fencing tokens grow, however often a backup is restored', async () => {
+  const tokenOf = (raft: Raft) =>
+    new Promise<number>((resolve) => void raft.whileLeading(async ({ term }) => resolve(term)));
+  let raft = await startOne((await configs(1))[0]);
+  const early = stamp((await raft.openSession()).id, 1);
+  const first = await raft.apply(empty, undefined, early);
+  const from = join(newDirectory(), 'backup');
+  await raft.backup(from);
+
+  for (let round = 0; round < 2; round++) {
+    const sessions = await Promise.all(Array.from({ length: 500 }, () => raft.openSession()));
+    const lastId = Math.max(...sessions.map(({ id }) => id));
+    const token = await tokenOf(raft);
+    await kill(raft);
+
+    const [config] = (await configs(1)) as [RaftConfig & { peers: { n1: string } }];
+    await recoverCluster({ from, path: config.path, self: 'n1', address: config.peers.n1 });
+    raft = await startOne(config);
+    expect(await tokenOf(raft)).toBeGreaterThan(token);
+    expect((await raft.openSession()).id).toBeGreaterThan(lastId);
+    await expect(raft.broadcast(empty, undefined, stamp(lastId, 1))).rejects.toMatchObject({ code: 'session-expired' });
+    expect(await raft.apply(empty, undefined, early)).toEqual(first);
+  }
+});
+
+it('a read rejects if its function throws or is asynchronous, and the node goes on', async () => {
+  const raft = await startOne((await configs(1))[0]);
+  await expect(raft.read(() => JSON.parse(''))).rejects.toThrow(SyntaxError);
+  await expect(raft.read(async () => 1)).rejects.toMatchObject({ code: 'bad-config' });
+  expect(await raft.read(() => null)).toBeNull();
+});
