@@ -7,7 +7,7 @@ import { runsDirectory, setUp, slow, testExplanations } from './explanation.fixt
 
 /** Runs whose explanation must name the cause. */
 const causes = [
-  ['lost-ack', 1, /responds to client .* although only n\d has entry \d+ on disk/],
+  ['lost-ack', 1, /responds to client .* although only n\d has (its entry|entry \d+) on disk/],
   ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
   ['half-applied', 1, /appends entry .* only part of the transaction/],
   ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
@@ -23,7 +23,8 @@ describe('of a simulated run', () => {
     expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
     const wrong = explanation?.steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
     expect(wrong?.join('\n')).toMatch(cause);
-    expect(explanation?.cause?.isViolation).toBe(true);
+    // The cause of a stall quotes the wrong step before it.
+    expect(wrong?.some((text) => explanation?.cause?.text.includes(text))).toBe(true);
   });
 
   testExplanations(slow);
