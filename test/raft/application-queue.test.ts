@@ -4,8 +4,8 @@ import type { Delivery } from '../../src/raft/protocol/events.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 function deliveries(from: number, to: number): Delivery[] {
-  const payload = new Uint8Array();
-  return Array.from({ length: to - from + 1 }, (_, at) => ({ index: from + at, position: from + at, payload }));
+  const rest = { payload: new Uint8Array(), isInSession: false };
+  return Array.from({ length: to - from + 1 }, (_, at) => ({ index: from + at, position: from + at, ...rest }));
 }
 
 it('delivers many messages in slices, in order, and lets other work run between them', async () => {
