@@ -409,23 +409,20 @@ export class Raft<Result = unknown> {
     await this.#member.stop({ graceful });
   }
 
-  async #request(
+  #request(
     request: Request,
     timeoutMs: number = this.#settings.requestTimeoutMs,
     { isIdempotent }: Pick<RequestOptions, 'isIdempotent'>,
   ): Promise<LogPosition> {
     checkTimeout('timeoutMs', timeoutMs);
-    return await this.#submit(request, { timeoutMs, isIdempotent });
+    return this.#submit(request, { timeoutMs, isIdempotent });
   }
 
   #submit(request: Request, options: RequestOptions): Promise<LogPosition> {
-    if (request.type !== 'broadcast') {
-      return this.#limiter.track(0, () => this.#member.submit(request, options));
-    }
-    const { payload } = request;
-    return this.#observe(request, () =>
-      this.#limiter.track(payload.length, () => this.#member.submit(request, options)),
-    );
+    const isBroadcast = request.type === 'broadcast';
+    const bytes = isBroadcast ? request.payload.length : 0;
+    const submit = () => this.#limiter.track(bytes, () => this.#member.submit(request, options));
+    return isBroadcast && this.#onRequest !== undefined ? this.#observe(request, submit) : submit();
   }
 
   /**

@@ -1,7 +1,11 @@
+import { ByteWriter } from '../../base/bytes.ts';
 import { RaftError } from '../errors.ts';
 
 /** The maximum message size in bytes. A message must fit in a single transport frame. */
 const maxMessageBytes = 4 * 1024 * 1024;
+
+/** Small messages share buffers, because allocating one costs more than filling it. */
+const pool = new ByteWriter(8 * 1024);
 
 /**
  * Copies a user's message, because the log retains the bytes and the user might modify them later.
@@ -14,7 +18,7 @@ export function copyPayload(payload: Uint8Array): Uint8Array {
   if (error !== null) {
     throw error;
   }
-  return new Uint8Array(payload);
+  return pool.raw(payload).finish();
 }
 
 /** Returns an error if the message is too large, otherwise null. */

@@ -192,17 +192,19 @@ export class RequestRunner {
     // Fail immediately if the node is not running. The call is made only because it throws in that
     // case.
     this.#ports.driver();
-    const attemptOnce = (remainingMs: number) =>
-      attempt(remainingMs).catch((error: unknown) => this.#rethrowIfExcluded(error));
     const { clock, timeScale } = this.#ports;
     const { timeoutMs, isIdempotent, payloadBytes = 0 } = options;
     const result = withRetries(
       clock,
       this.#retryGate,
       { timeoutMs, isIdempotent, payloadBytes, timeScale },
-      (remainingMs) => this.#trackInFlight(() => attemptOnce(remainingMs)),
+      (remainingMs) => this.#trackInFlight(attempt, remainingMs),
     );
-    return await result.catch((error: unknown) => this.#rethrowWithProblems(error));
+    try {
+      return await result;
+    } catch (error) {
+      return this.#rethrowWithProblems(error);
+    }
   }
 
   /**
@@ -210,22 +212,22 @@ export class RequestRunner {
    * the message's sequence number in its own copy of the session. If the message was delivered
    * after all, the attempt succeeds with that position.
    */
-  async #attempt(request: Request, remainingMs: number): Promise<LogPosition> {
+  #attempt(request: Request, remainingMs: number): Promise<LogPosition> {
     const { clock, driver } = this.#ports;
-    try {
-      return await toPromise<LogPosition>(clock, (done) => driver().request(request, remainingMs, done));
-    } catch (error) {
-      const stamp = request.type === 'broadcast' ? request.stamp : null;
+    const response = toPromise<LogPosition>(clock, (done) => driver().request(request, remainingMs, done));
+    const stamp = request.type === 'broadcast' ? request.stamp : null;
+    if (stamp === null) {
+      return response;
+    }
+
+    return response.catch((error: unknown) => {
       const state = this.#ports.state();
-      if (stamp === null || state === null) {
-        throw error;
-      }
-      const position = positionOf(state.applied, stamp);
-      if (position === null) {
+      const position = state === null ? null : positionOf(state.applied, stamp);
+      if (state === null || position === null) {
         throw error;
       }
       return { index: state.commitIndex, position };
-    }
+    });
   }
 
   /**
@@ -260,10 +262,15 @@ export class RequestRunner {
     throw new RaftError(code, `${message}; this node ${details}`, definite, { remedy: [...remedies].join(' ') });
   }
 
-  async #trackInFlight(attempt: () => Promise<LogPosition>): Promise<LogPosition> {
+  async #trackInFlight(
+    attempt: (remainingMs: number) => Promise<LogPosition>,
+    remainingMs: number,
+  ): Promise<LogPosition> {
     this.#inFlight++;
     try {
-      return await attempt();
+      return await attempt(remainingMs);
+    } catch (error) {
+      return this.#rethrowIfExcluded(error);
     } finally {
       this.#inFlight--;
       if (this.#inFlight === 0) {
