@@ -487,22 +487,12 @@ export const mistakes = [
   {
     name: 'change-resolves-early',
     what: 'a node that catches up takes an old configuration in the log for the change that it has asked for',
-    file: 'requests/membership',
-    from: 'await member.read(remainingMs()).catch(',
-    to: `const isShown = () => {
-          try {
-            const [{ configuration }, next] = state().configurations;
-            return next === undefined && sameConfiguration(plan(configuration), configuration);
-          } catch { return false; }
+    file: 'local-member',
+    from: 'await changeMembers(deps, plan, { timeoutMs, force });',
+    to: `const isReached = ({ configurations: [{ configuration }, next] }) => {
+          try { return !next && JSON.stringify(plan(configuration)) === JSON.stringify(configuration); } catch { return false; }
         };
-        const read = member.read(remainingMs());
-        let isReading = !isShown();
-        read.catch(() => {}).then(() => { isReading = false; });
-        while (isReading) {
-          if (isShown()) return;
-          await sleep(clock, 0.5);
-        }
-        await read.catch(`,
+        await this.#requests.submitAndAwait({ isReached, isConfirmedByReply: true }, timeoutMs, () => changeMembers(deps, plan, { timeoutMs, force }));`,
   },
   {
     name: 'change-without-precondition',
