@@ -478,13 +478,6 @@ export const mistakes = [
     to: '|| (isNewer && this.#configurationIndex === null);',
   },
   {
-    name: 'rightful-leader-rejected',
-    what: 'a node with an uncommitted configuration rejects a leader that was added at a lower index in a later term',
-    file: 'transport/roster',
-    from: 'configurationTerm === this.#configurationTerm',
-    to: 'true',
-  },
-  {
     name: 'change-resolves-early',
     what: 'a node that catches up takes an old configuration in the log for the change that it has asked for',
     file: 'local-member',

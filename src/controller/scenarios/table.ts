@@ -177,8 +177,17 @@ export const scenarios: readonly Scenario[] = [
     summary: 'operators change the members through all nodes at once, while some are down or cut off',
     mode: 'swarm',
     weight: 0,
-    tunedWeight: 10,
+    tunedWeight: 7,
     ...combining(['membership:target=one:shape=concurrent'], ['partition:shape=isolate-one', 'kill:target=one']),
+  },
+  {
+    name: 'absent-member',
+    summary: 'a node misses several membership changes, and is asked for outdated ones as it returns',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 3,
+    ...combining(['membership:target=one:shape=absent']),
+    applies: (context) => isReplicated(context) && allows(context, 'membership') && allows(context, 'partition'),
   },
   {
     name: 'old-directory',

@@ -9,9 +9,10 @@ import type { MemberNames } from '../../cluster/membership.ts';
 export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'offline'] as const;
 /**
  * With `concurrent`, an operator on every node asks it for changes, without regard for the others.
- * It is no default, because many systems expect one change at a time, on the leader.
+ * With `absent`, nodes are cut off during several changes, and return with outdated requests.
+ * Neither is a default, because many systems expect one change at a time, on the leader.
  */
-export const allMembershipShapes = [...membershipShapes, 'concurrent'] as const;
+export const allMembershipShapes = [...membershipShapes, 'concurrent', 'absent'] as const;
 export type MembershipShape = (typeof allMembershipShapes)[number];
 
 const churnStages = 5;
@@ -45,6 +46,13 @@ export function membershipStages(
       ];
       const others = Array.from({ length: changesPerOperator * nodes.length - 1 }, () => random.pick(choices));
       return random.shuffle([first, ...others]);
+    }
+    case 'absent': {
+      const present = without(nodes, targets).voters;
+      return Array.from({ length: churnStages }, () => {
+        const voters = random.shuffle(present).slice(0, random.integer(1, present.length)).sort();
+        return { voters, learners: targets };
+      });
     }
     case 'churn':
       return Array.from({ length: churnStages }, () => randomMembership(nodes, random));

@@ -22,6 +22,7 @@ import {
   membershipStages,
   nonVoters,
 } from './membership-shapes.ts';
+import { cutLinks, split } from './partition-shapes.ts';
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
 
@@ -53,7 +54,7 @@ export const membership: NemesisKind = {
   options: {
     target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,
     ...nodesOption,
-    shape: `one of ${allMembershipShapes.join(', ')} (default: each except concurrent, in random order)`,
+    shape: `one of ${allMembershipShapes.join(', ')} (default: each except the last two, in random order)`,
   },
   create: (options, context) => {
     const { random } = context;
@@ -116,14 +117,14 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,
 
-    inject: async () => {
+    inject: async (name) => {
       for (const stage of stages) {
         if (isMajority(await membersReporting(cluster, stage), stage)) {
           preexisting.push(stage);
         }
       }
 
-      const confirmations = await (shape === 'concurrent' ? changeConcurrently : changeInTurn)(cluster, stages);
+      const confirmations = await (operators[shape] ?? changeInTurn)(cluster, stages, name);
       await Promise.all(offline.map((node) => cluster.kill(node)));
       return {
         evidence: confirmations.map((confirmation) => describeConfirmation(nodes, confirmation)),
@@ -152,6 +153,10 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
   };
 }
 
+type Operator = (cluster: Cluster, stages: readonly MemberNames[], fault: string) => Promise<Confirmation[]>;
+
+const operators: Readonly<Record<string, Operator>> = { concurrent: changeConcurrently, absent: changeInAbsence };
+
 async function changeInTurn(cluster: Cluster, stages: readonly MemberNames[]): Promise<Confirmation[]> {
   const confirmations: Confirmation[] = [];
   for (const stage of stages) {
@@ -177,6 +182,20 @@ async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames
       }
     }),
   );
+  return confirmations;
+}
+
+/** Cuts off the learners of the stages. As they return, they are asked for each stage again. */
+async function changeInAbsence(
+  cluster: Cluster,
+  stages: readonly MemberNames[],
+  fault: string,
+): Promise<Confirmation[]> {
+  const absent = stages[0]!.learners;
+  await cluster.partitions.cut(fault, cutLinks('halves', split(cluster.nodes, absent)));
+  const confirmations = await changeInTurn(cluster, stages);
+  const repeated = absent.flatMap((node) => stages.map((stage) => requestMembership(cluster, node, stage)));
+  await Promise.all([...repeated, cluster.partitions.heal(fault)]);
   return confirmations;
 }
 
