@@ -48,6 +48,20 @@ const slowApplication = underSteadyLoad(
   ['transfer:hops=1', 'kill:target=leader:signal=term', 'network:target=one:fault=reorder:percent=30'],
 );
 
+// The backlog outlasts the transfer of a snapshot, and the timeouts outlast the backlog.
+const slowRestores = underSteadyLoad(
+  45,
+  {
+    application: 'disk',
+    heartbeat: '125ms',
+    'apply-delay': '15ms',
+    'snapshot-every': '25',
+    limits: 'maxUnappliedBytes=11000',
+    padding: '0',
+  },
+  ['transfer:hops=1'],
+);
+
 export const scenarios: readonly Scenario[] = [
   // Single runs, and series in Docker.
   {
@@ -158,6 +172,17 @@ export const scenarios: readonly Scenario[] = [
     tunedWeight: 4,
     ...slowApplication,
     applies: (context) => slowApplication.applies(context) && context.options['application'] !== 'deliveries',
+  },
+  {
+    name: 'slow-restores',
+    summary: 'new leaders send snapshots to a slow node, where they queue up behind messages, reads and retries',
+    mode: 'swarm',
+    weight: 0,
+    tunedWeight: 2,
+    ...slowRestores,
+    // The application `disk` may lack the code of a planted bug.
+    applies: (context) =>
+      slowRestores.applies(context) && context.bug === undefined && context.options['application'] !== 'deliveries',
   },
   {
     name: 'slow-catch-up',

@@ -3,6 +3,7 @@
 // replaces one of the parts that are put together here.
 
 import { concatBytes } from '../../base/bytes.ts';
+import { errorCode } from '../../base/errors.ts';
 import { type Clock, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
@@ -91,6 +92,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   observer?.onStarted(raft);
 
   const messages = withPadding(application.started(raft), settings, raft.status().boot);
+  probeIfSlow(messages, settings, clock);
   const planTransaction = bug?.target === 'transactions' ? bug.plan : planAtomically;
   const execute = bug?.target === 'procedures' ? bug.executeProcedure : executeProcedure;
   const adminTimeoutMs = nodeTimeouts(settings.timing).adminMs;
@@ -128,6 +130,26 @@ function stackFramesOf(error: Error): string {
   const { stack } = error.cause instanceof Error ? error.cause : error;
   const frames = stack?.match(/(\n\s+at .*)+$/);
   return frames ? frames[0] : '';
+}
+
+/**
+ * The clients of a slow node are soon all waiting, and ask nothing new. So it also reads at a fixed
+ * rate until it stops, as readiness probes do.
+ */
+function probeIfSlow(messages: StateAccess, { node, applyDelayMs, timing }: NodeSettings, clock: Clock): void {
+  let hasStopped = false;
+  const onError = (error: unknown): void => {
+    hasStopped ||= errorCode(error) === 'stopped';
+  };
+  const probe = (): void => {
+    if (!hasStopped) {
+      messages.read(() => null).catch(onError);
+      clock.setTimer(timing.heartbeatIntervalMs / 4, probe);
+    }
+  };
+  if (applyDelayMs > 0 && node === slowNode) {
+    probe();
+  }
 }
 
 function withApplyDelay(
