@@ -769,6 +769,20 @@ export const mistakes = [
     to: 'true',
   },
   {
+    name: 'stamp-not-copied',
+    what: "the log keeps the caller's stamp object, which the caller modifies after the call",
+    file: 'config-validation',
+    from: 'return { session, sequence, acknowledged };',
+    to: 'return stamp;',
+  },
+  {
+    name: 'members-not-copied',
+    what: "the status hands out the protocol's own list of members, which the caller modifies",
+    file: 'status',
+    from: 'members.map((member) => ({ ...member }))',
+    to: 'members',
+  },
+  {
     name: 'snapshot-offset-never-rewinds',
     what: 'a leader keeps sending from the middle of a snapshot to a follower that has restarted and lost the beginning',
     like: 'logcabin/logcabin#174',

@@ -32,7 +32,7 @@ export function wrapCallbacks(
     onLeaderChange: (change: LeaderChange): void => {
       const { onLeaderChange } = config;
       if (onLeaderChange !== undefined) {
-        clock.soon(() => invokeCallback('onLeaderChange', () => onLeaderChange(change)));
+        clock.soon(() => invokeCallback('onLeaderChange', () => onLeaderChange({ ...change })));
       }
     },
   };

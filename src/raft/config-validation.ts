@@ -3,7 +3,7 @@
 // checks are written by hand, so that the library needs no dependency for them.
 //
 // A `check…` function throws if its value is invalid. A `resolve…` function does too, and returns
-// the value that the node will use.
+// the value that the node will use. That is never the caller's object, which may change later.
 
 import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
@@ -94,14 +94,19 @@ const minSecretLength = 32;
 
 /** Its errors never quote the secret. */
 function resolveSecret(config: RaftConfig): string | null {
-  // An explicit `undefined` is usually an unset environment variable, and must not open the port.
-  if (!('secret' in config)) {
+  const { secret, tls } = config;
+  if (secret === undefined) {
+    // An explicit `undefined` is usually an unset environment variable, and must not open the port.
+    const given = ['secret', 'tls'].find((name) => name in config);
+    if (given !== undefined && tls === undefined) {
+      throw badConfig(given, 'undefined', 'Set it, or omit it to run without authentication.');
+    }
     return null;
   }
-  const { secret, tls } = config;
+
   const remedy = 'Pass the same output of `openssl rand -hex 32` on all nodes, or omit it.';
   if (typeof secret !== 'string') {
-    throw badConfig('secret', secret === undefined ? 'undefined' : 'not a string', remedy);
+    throw badConfig('secret', 'not a string', remedy);
   }
   if (secret.length < minSecretLength) {
     throw badConfig('secret', `shorter than ${minSecretLength} characters`, remedy);
@@ -179,17 +184,17 @@ export function checkPath(path: string, remedy: string): void {
   check(typeof path === 'string' && path !== '', 'path', path, remedy);
 }
 
-export function checkPosition(option: string, position: number): void {
-  check(isIntegerAtLeast(position, 1), option, position, 'Pass a positive integer.');
+export function checkPosition(option: string, position: number, min = 1): void {
+  check(isIntegerAtLeast(position, min), option, position, `Pass an integer of at least ${min}.`);
 }
 
-export function checkStamp(stamp: SessionStamp): void {
+export function resolveStamp(stamp: SessionStamp): SessionStamp {
   checkKeys('the stamp', stamp, ['session', 'sequence', 'acknowledged']);
   const { session, sequence, acknowledged } = stamp;
   checkPosition('stamp.session', session);
   checkPosition('stamp.sequence', sequence);
   if (isIntegerAtLeast(acknowledged, 0) && acknowledged < sequence) {
-    return;
+    return { session, sequence, acknowledged };
   }
   throw badConfig(
     'stamp.acknowledged',
@@ -316,7 +321,7 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
   if (keptBytes !== undefined) {
     checkInteger('compaction.keptBytes', keptBytes, { min: 0 });
   }
-  return compaction;
+  return { ...compaction };
 }
 
 /**
@@ -356,6 +361,12 @@ function checkStateMachine(machine: AnyStateMachine | undefined): void {
     const remedy = 'A state machine must implement apply, snapshot and restore.';
     check(typeof method === 'function', `stateMachine.${name}`, method, remedy);
   }
+  for (const name of ['storedPosition', 'storedResult']) {
+    if (!isStreamed && methods[name] !== undefined) {
+      const remedy = 'A state machine with its own storage must implement `StreamedStateMachine`.';
+      throw badConfig(`stateMachine.${name}`, 'set without restoreFrom', remedy);
+    }
+  }
 }
 
 /**
@@ -373,7 +384,8 @@ export function loadTls(tls: NonNullable<RaftConfig['tls']>): TlsOptions {
       'Pass the contents of the PEM file as a string, not a path or a Buffer.',
     );
   }
-  return options;
+  const { certificate, key, authority } = options;
+  return { certificate, key, authority };
 }
 
 /** Rejects unknown keys. Otherwise a misspelled option would be silently ignored. */

@@ -49,6 +49,9 @@ interface MemberParts {
 
 /** Starts and stops a node, and admits requests only while it is running. */
 export class LocalMember {
+  /** Resolves once `start` has succeeded, if ever. */
+  readonly started: Promise<void>;
+  #onStarted = (): void => {};
   readonly #settings: ResolvedRaftConfig;
   readonly #ports: RaftPorts;
   readonly #directory: string;
@@ -84,6 +87,9 @@ export class LocalMember {
   constructor(config: RaftConfig, { settings, environment, application, leaderTasks }: MemberParts) {
     const { ports, tlsNetwork } = environment;
     const { clock, disk, network } = ports;
+    this.started = clock.promise((resolve) => {
+      this.#onStarted = resolve;
+    });
     this.#settings = settings;
     this.#directory = environment.resolvePath(settings.path);
     this.#application = application;
@@ -120,6 +126,7 @@ export class LocalMember {
     this.#starting = this.#startDriver();
     try {
       await this.#starting;
+      this.#onStarted();
     } catch (error) {
       this.#markStopped(asChaosError(error, 'start'));
       throw error;
@@ -293,7 +300,10 @@ export class LocalMember {
     if (driver === null || !this.#isRunning()) {
       return;
     }
-    const to = pickTransferTarget(this.status().followers ?? []);
+    // A follower that has just died still counts as active, but its connection may have closed.
+    const followers = this.status().followers ?? [];
+    const connected = followers.filter(({ id }) => this.#transport?.isConnected(id));
+    const to = pickTransferTarget(connected) ?? pickTransferTarget(followers);
     if (to === null) {
       return;
     }

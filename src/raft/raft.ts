@@ -23,11 +23,11 @@ import {
   checkNewMember,
   checkPath,
   checkPosition,
-  checkStamp,
   checkStopOptions,
   checkTimeout,
   type ResolvedRaftConfig,
   resolveConfig,
+  resolveStamp,
 } from './config-validation.ts';
 import type { DeliveredMessage } from './deliveries.ts';
 import { type Leadership, LeaderTaskRunner } from './driver/leadership.ts';
@@ -106,10 +106,9 @@ export class Raft<Result = unknown> {
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: SessionStamp | null = null): Promise<number> {
     const copy = copyPayload(payload);
     if (stamp !== null) {
-      checkStamp(stamp);
       const limitMs = timeoutMs ?? this.#settings.requestTimeoutMs;
       checkTimeout('timeoutMs', limitMs);
-      return await this.#sendInSession(copy, stamp, limitMs, { mayBeDelivered: true });
+      return await this.#sendInSession(copy, resolveStamp(stamp), limitMs, { mayBeDelivered: true });
     }
     const request = { type: 'broadcast', payload: copy, stamp } as const;
     const { position } = await this.#request(request, timeoutMs, { isIdempotent: false });
@@ -147,7 +146,7 @@ export class Raft<Result = unknown> {
    * covers it. Rejects with `timeout`, or with `stopped` if the node stops first.
    */
   async applied(position: number, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
-    checkPosition('position', position);
+    checkPosition('position', position, 0);
     checkTimeout('timeoutMs', timeoutMs);
     this.#member.assertRunning();
     await this.#application.waitUntilApplied(position, timeoutMs);
@@ -210,7 +209,8 @@ export class Raft<Result = unknown> {
     // The caller has more messages than this node. If it has more than the whole cluster, its
     // database belongs to another log, so end the iteration with an error.
     const positionCheck = new AbortController();
-    void readWithRetries(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
+    void this.#member.started.then(async () => {
+      const read = await readWithRetries(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs));
       const error = read === null ? null : aheadOfLogError(from - 1, read);
       if (error !== null) {
         positionCheck.abort(error);
@@ -227,7 +227,7 @@ export class Raft<Result = unknown> {
    * `trim` is called on them.
    */
   trim(position: number): void {
-    checkPosition('position', position);
+    checkPosition('position', position, 0);
     this.#application.trim(position);
   }
 

@@ -8,6 +8,7 @@
 import { ByteReader, ByteWriter, concatBytes, readU32 } from '../base/bytes.ts';
 import { encodePlainData } from './codec/plain-data.ts';
 import { list, optional, record, text, u53 } from './codec/values.ts';
+import { RaftError } from './errors.ts';
 import type { SessionRecord } from './protocol/messages.ts';
 
 const resultsCodec = list(record((field) => ({ position: field(u53), encoded: field(optional(text)) })));
@@ -59,6 +60,11 @@ export class SessionResults {
 
   /** Takes the results from a snapshot's data. Returns the rest, in a buffer of its own. */
   restore(data: Uint8Array): Uint8Array {
+    if (data.length === 0) {
+      throw new RaftError('bad-config', 'the snapshot comes from a node without a stateMachine', true, {
+        remedy: 'Set `stateMachine` on all nodes of a cluster from its first start, or on none.',
+      });
+    }
     const reader = new ByteReader(data);
     const results = resultsCodec.read(new ByteReader(reader.bytes()));
     this.#encoded = new Map(results.map(({ position, encoded }) => [position, encoded]));

@@ -131,7 +131,7 @@ export function statusOf(state: State, { clientAddressOf, ...context }: StatusCo
     durableIndex: state.durableIndex,
     commitIndex,
     snapshotIndex: snapshot?.index ?? 0,
-    members: latestConfiguration(state),
+    members: copyMembers(latestConfiguration(state)),
     clientAddresses: Object.fromEntries(clientAddresses),
     membersAreCommitted: configurations.length === 1,
     change: changeStatus(state),
@@ -143,16 +143,21 @@ export function statusOf(state: State, { clientAddressOf, ...context }: StatusCo
   };
 }
 
+/** The protocol counts its majorities in the original, so a caller must not get to modify it. */
+function copyMembers(members: Configuration): Configuration {
+  return members.map((member) => ({ ...member }));
+}
+
 function changeStatus(state: State): ChangeStatus | null {
   const latest = latestConfiguration(state);
   if (isJoint(latest)) {
-    return { stage: 'joint', target: finalConfiguration(latest) };
+    return { stage: 'joint', target: copyMembers(finalConfiguration(latest)) };
   }
   const change = state.role.name === 'leader' ? state.role.change : null;
   if (change === null) {
     return null;
   }
-  return { stage: change.finalIndex === null ? 'catching-up' : 'settling', target: change.target };
+  return { stage: change.finalIndex === null ? 'catching-up' : 'settling', target: copyMembers(change.target) };
 }
 
 function followerStatuses(state: State, progress: readonly Progress[]): FollowerStatus[] {

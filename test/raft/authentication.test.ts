@@ -97,6 +97,7 @@ describe('a secret', () => {
 
   it.each([
     [{ secret: undefined }, 'secret is undefined'],
+    [{ tls: undefined }, 'tls is undefined'],
     [{ secret: 'hunter2' }, 'secret is shorter than 32 characters'],
     [{ secret: bytes(secret) }, 'secret is not a string'],
     [{ secret, tls: {} }, 'secret is set together with tls'],

@@ -106,6 +106,8 @@ export interface StatusResponse
 
 const status: Route = async ({ raft, state, clock }) => {
   const { self, followers, ...current } = raft.status();
+  // A careless caller modifies what it has been given.
+  const members = (current.members as StatusResponse['members'][number][]).splice(0);
   return okResponse({
     node: self,
     boot: current.boot,
@@ -116,7 +118,7 @@ const status: Route = async ({ raft, state, clock }) => {
     commitIndex: current.commitIndex,
     matchIndexes: followers && Object.fromEntries(followers.map(({ id, match }) => [id, match])),
     snapshotIndex: current.snapshotIndex,
-    members: current.members,
+    members,
     membersCommitted: current.membersAreCommitted,
     position: state.position,
     nowNs: clock.nowNs(),
@@ -166,7 +168,11 @@ const broadcast: Route = async ({ messages }, { body }) => {
     return badRequest('"acknowledged" must be a number: the highest sequence number that will not be resent');
   }
   const stamp = { session, sequence: number, acknowledged: acknowledged ?? number - 1 };
-  return okResponse({ message, position: await messages.broadcast(payload, stamp) });
+  const position = await messages.broadcast(payload, stamp);
+  // A careless caller reuses its arguments for the next message.
+  stamp.sequence++;
+  payload.fill(0);
+  return okResponse({ message, position });
 };
 
 /**

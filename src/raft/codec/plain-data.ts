@@ -48,7 +48,16 @@ function toTree(value: unknown): Tree {
   }
 }
 
+/** Names also match the classes of another realm, as test runners create them. */
+const plainClasses = ['Object', 'Array', 'Uint8Array', 'Buffer', 'Map', 'Set', 'Date'];
+
 function objectToTree(value: object): Tree {
+  const prototype: object | null = Object.getPrototypeOf(value);
+  const hasExtraKeys = Array.isArray(value) && Object.keys(value).length > value.length;
+  if (hasExtraKeys || (prototype !== null && !plainClasses.includes(prototype.constructor.name))) {
+    throw new TypeError('not plain data');
+  }
+
   if (Array.isArray(value)) {
     return ['array', Array.from(value, toTree)];
   }
@@ -65,8 +74,7 @@ function objectToTree(value: object): Tree {
     return ['date', String(value.getTime())];
   }
 
-  // This also recognizes the plain objects of another realm, as test runners create them.
-  const prototype: unknown = Object.getPrototypeOf(value);
+  // A collection of another realm gets here, and would lose its contents.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     throw new TypeError('not plain data');
   }

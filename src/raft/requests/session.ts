@@ -101,6 +101,7 @@ export class Session<Result = unknown> {
   message(payload: Uint8Array): SessionMessage<Result> {
     const copy = copyPayload(payload);
     return new SessionMessage(this.#ports.defaultTimeoutMs, {
+      takeSequence: () => this.#takeSequence(),
       reserveSequence: (timeoutMs) => this.#reserveSequence(copy.length, timeoutMs),
       send: (sequence, timeoutMs, mayBeDelivered) => {
         const stamp = { session: this.id, sequence, acknowledged: this.#oldestPending() - 1 };
@@ -122,16 +123,20 @@ export class Session<Result = unknown> {
     const { clock } = this.#ports;
     const deadlineMs = nowMs(clock) + timeoutMs;
 
-    const poll = () => (this.#isFull() ? null : this.#nextSequence());
+    const poll = () => this.#takeSequence();
     const onTimeout = () => {
       throw sessionFullError(this.#ports.maxPendingMessages, timeoutMs);
     };
     const wait = () => this.#waiters.until(poll, { timeoutMs, onTimeout });
-    const sequence = this.#isFull() ? await this.#ports.trackPending(bytes, wait) : this.#nextSequence();
+    const sequence = await this.#ports.trackPending(bytes, wait);
     return { sequence, remainingMs: deadlineMs - nowMs(clock) };
   }
 
-  #nextSequence(): number {
+  /** Returns the next sequence number, or null if the session is full. */
+  #takeSequence(): number | null {
+    if (this.#isFull()) {
+      return null;
+    }
     const sequence = ++this.#lastSequence;
     this.#unacknowledged.add(sequence);
     return sequence;
@@ -160,6 +165,7 @@ export class Session<Result = unknown> {
 
 /** The session operations that a `SessionMessage` depends on. */
 interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndApply'> {
+  takeSequence(): number | null;
   reserveSequence(timeoutMs: number): Promise<{ readonly sequence: number; readonly remainingMs: number }>;
   send(sequence: number, timeoutMs: number, mayBeDelivered: boolean): Promise<number>;
   release(sequence: number): void;
@@ -236,6 +242,8 @@ export class SessionMessage<Result = unknown> {
   }
 
   async #send(timeoutMs: number): Promise<number> {
+    // Without an `await`, so that a `stop` right after the call drains this message too.
+    this.#sequence ??= this.#session.takeSequence();
     let remainingMs = timeoutMs;
     if (this.#sequence === null) {
       const reservation = await this.#session.reserveSequence(timeoutMs);

@@ -90,6 +90,11 @@ export async function recordBoot(
     );
   }
 
+  const previousIdentity = await readIdentity(directory);
+  if (previous !== null && previousIdentity === null) {
+    await requireNoData(directory, names, 'identity');
+  }
+
   const boot = {
     count: (previous?.count ?? 0) + 1,
     initialMembers: previous?.initialMembers ?? initialMembers,
@@ -97,7 +102,7 @@ export async function recordBoot(
     peerDirectoryIds: previous?.peerDirectoryIds ?? new Map<NodeId, number>(),
   };
   await storeBoot(directory, owner, boot);
-  const identity = nextIdentity(boot.count, await readIdentity(directory), random);
+  const identity = nextIdentity(boot.count, previousIdentity, random);
   await storeIdentity(directory, identity);
 
   const { incarnationIds, logId, peerIncarnations } = identity;
@@ -199,23 +204,27 @@ function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }
   });
 }
 
-/**
- * Creates an empty log, unless an interrupted first start already did. Throws if there are entries
- * or a snapshot, because then the boot record was lost, or a backup or recovery was interrupted.
- */
+/** Creates an empty log, unless an interrupted first start already did. */
 async function createEmptyLog(directory: Directory, names: readonly string[]): Promise<void> {
-  const missingBootError = (description: string) =>
-    bootFile.corruptionError(directory.pathOf('boot'), 0, `is missing, but the directory contains ${description}`);
-  if (snapshotIndices(names).length > 0) {
-    throw missingBootError('a snapshot');
-  }
+  await requireNoData(directory, names, 'boot');
   if (segmentNumbers(names).length > 0) {
-    const { lastGroup } = await readLog(directory, names);
-    if (lastGroup !== 0) {
-      throw missingBootError('a log');
-    }
     return;
   }
   const { file } = await createSegment(directory, 1);
   await file.close();
+}
+
+/**
+ * Throws if there are entries or a snapshot. A first start writes the missing file before those, so
+ * it was lost, or a backup or recovery was interrupted.
+ */
+async function requireNoData(directory: Directory, names: readonly string[], missing: string): Promise<void> {
+  const missingFileError = (description: string) =>
+    bootFile.corruptionError(directory.pathOf(missing), 0, `is missing, but the directory contains ${description}`);
+  if (snapshotIndices(names).length > 0) {
+    throw missingFileError('a snapshot');
+  }
+  if (segmentNumbers(names).length > 0 && (await readLog(directory, names)).lastGroup !== 0) {
+    throw missingFileError('a log');
+  }
 }

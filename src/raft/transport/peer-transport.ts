@@ -135,6 +135,10 @@ export class PeerTransport implements Transport {
     return [...this.#links.values()].flatMap((link) => link.problems);
   }
 
+  isConnected(id: NodeId): boolean {
+    return this.#links.get(id)?.problems.length === 0;
+  }
+
   setPeers(peers: readonly Peer[], configurationIndex: number | null, configurationTerm?: number): void {
     this.#roster.setPeers(peers, configurationIndex, configurationTerm);
     this.#notices.reset();
@@ -468,8 +472,7 @@ export class PeerTransport implements Transport {
     }
     for (const member of members) {
       const link = this.#links.get(member.from);
-      const isConnected = link?.problems.length === 0;
-      if (!isConnected && this.#roster.recordRelayed(member)) {
+      if (!this.isConnected(member.from) && this.#roster.recordRelayed(member)) {
         this.#syncLinks();
         link?.retryNow();
       }
