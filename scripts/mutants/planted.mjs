@@ -508,8 +508,8 @@ export const mistakes = [
     what: 'a leader changes to voters of which no majority responds',
     like: 'etcd-io/etcd#6156',
     file: 'protocol/membership',
-    from: 'progressOf(state, id).round >= round',
-    to: 'true',
+    from: 'if (force ||',
+    to: 'if (true ||',
   },
   {
     name: 'rollback-undetected',

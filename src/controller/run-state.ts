@@ -9,7 +9,6 @@ import { type SeekableRandom, seekableRandom } from '../base/random.ts';
 import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
-import { isCausedByRollback, nodesRolledBackBy } from '../nemesis/faults/rollback.ts';
 import { StepFeed } from '../nemesis/steps.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -50,7 +49,6 @@ export class Run {
   readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
   /** The nodes whose disks a fault has filled up, made fail or corrupted. */
   readonly damagedNodes = new Set<string>();
-  readonly #rolledBackNodes: string[] = [];
   /**
    * The history so far, without times. It is kept only if checkers must measure convergence.
    */
@@ -112,10 +110,6 @@ export class Run {
       return;
     }
 
-    if (isCausedByRollback(operation, this.#rolledBackNodes)) {
-      return;
-    }
-    this.#rolledBackNodes.push(...nodesRolledBackBy(operation));
     for (const node of nodesDamagedBy(operation)) {
       this.damagedNodes.add(node);
     }

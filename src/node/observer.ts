@@ -31,6 +31,7 @@ const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation
       return withStepListener(node, withOperationChecks(context, availability.observer(node, protocol)), onStep);
     },
     onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
+    onRollback: (node) => monitor.onRollback(node),
     findLeader: (nodes) => monitor.findLeader(nodes),
     statusOf: (node) => monitor.statusOf(node),
     reachedStates: (disks) => monitor.coverage.states(disks.some(hasFullSegment)),

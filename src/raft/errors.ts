@@ -106,7 +106,7 @@ const replyMessages: Record<RequestErrorCode, string> = {
   'bad-membership': 'member names must be unique, and at least one member must be a voter',
   'membership-changed': 'the members are no longer the expected ones',
   'no-live-majority':
-    'a majority of the future voters does not respond, so the change would stop the cluster; the voters have not changed',
+    'a majority of the future voters is down, stuck or far behind, so the change would stop the cluster; the voters have not changed',
   'not-caught-up':
     'a new member did not catch up (see its `onNotice` output); it remains a learner, and the voters have not changed',
   'session-expired': 'the session was evicted, or lost in a restore; it is unknown whether the message was delivered',

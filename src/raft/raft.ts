@@ -42,7 +42,7 @@ import type { RaftMetrics } from './metrics.ts';
 import type { Configuration, NodeId, Request, SessionStamp } from './protocol/messages.ts';
 import type { Recovery } from './recovery.ts';
 import { leaderCondition } from './requests/goals.ts';
-import { planAddition, planRemoval, planReplacement, planRole } from './requests/membership.ts';
+import { planAddition, planReplacement, planRole } from './requests/membership.ts';
 import { copyPayload } from './requests/message-bytes.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
@@ -352,13 +352,18 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Removes a node, if it is a member. Stop it afterward, because it does not stop on its own. See
-   * `changeMembership` for errors.
+   * Removes a node, if it is a member. Resolves to whether it was. Stop it afterward, because it
+   * does not stop on its own. See `changeMembership` for errors.
    */
-  async removeMember(id: NodeId, options: ChangeOptions = {}): Promise<void> {
+  async removeMember(id: NodeId, options: ChangeOptions = {}): Promise<boolean> {
     checkName('id', id);
     checkChangeOptions(options);
-    await this.#member.changeMembers(planRemoval(id), options);
+    let wasMember = false;
+    await this.#member.changeMembers((current) => {
+      wasMember = current.some((member) => member.id === id);
+      return current.filter((member) => member.id !== id);
+    }, options);
+    return wasMember;
   }
 
   /**

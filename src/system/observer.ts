@@ -117,6 +117,8 @@ export interface ActiveFaults {
 export interface ClusterMonitor {
   /** Called whenever a fault begins or ends. */
   onFaultsChanged?(faults: ActiveFaults): void;
+  /** Called when a fault has replaced a dead node's disk with an earlier copy. */
+  onRollback?(node: string): void;
   /**
    * Called with a node's clock and disk when the node starts. The return value is passed to the
    * node's program as `SimulatedMachine.nodeObserver`.

@@ -36,6 +36,27 @@ scenario('changes of one member can be repeated, and refuse what makes no sense'
   }
 });
 
+function slowDownDisk(nodes: Nodes, name: string, delayMs: number): void {
+  const extra = { kind: 'uniform', minNs: delayMs * 1e6, maxNs: delayMs * 1e6 } as const;
+  nodes.world.host(name).disk.impair('slow', { kind: 'slow', operations: ['fdatasync'], extra });
+}
+
+scenario('a voter whose disk hangs is no part of a live majority', async (nodes) => {
+  const n1 = await startUnderN1(nodes);
+  slowDownDisk(nodes, 'n3', 60_000);
+  await expect(n1.removeMember('n2')).rejects.toMatchObject({ code: 'no-live-majority', definite: true });
+  expect([await n1.removeMember('n3'), await n1.removeMember('n3')]).toEqual([true, false]);
+});
+
+scenario('a transfer that has timed out does not happen when its target catches up', async (nodes) => {
+  const n1 = await startUnderN1(nodes);
+  slowDownDisk(nodes, 'n2', 100);
+  await n1.broadcast(bytes('m'));
+  await expect(n1.transferLeadership('n2', 20)).rejects.toMatchObject({ code: 'timeout' });
+  await sleep(nodes.clock, 2000);
+  expect(n1.status().role).toBe('leader');
+});
+
 scenario('a transfer that has failed does not happen when its target returns', async (nodes) => {
   const n1 = await startUnderN1(nodes);
   const { term } = n1.status();

@@ -39,7 +39,7 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
       });
       return flipped;
     },
-    copy: (name) => getNode(name).host.disk.copy(),
+    copy: (name) => getNode(name).copyDisk(),
     heal: async (fault) => heal(fault),
     counters: async (name) => getNode(name).host.disk.counters(),
     healAll: () => {

@@ -142,6 +142,15 @@ export class SimNode {
     this.onFaultsChanged();
   }
 
+  /** Returns a function that puts the copy back. */
+  copyDisk(): () => void {
+    const restore = this.host.disk.copy();
+    return () => {
+      restore();
+      this.#observers.monitor?.onRollback?.(this.name);
+    };
+  }
+
   get corruptionObserver(): CorruptionObserver | undefined {
     return this.#program.system.observer?.corruption;
   }

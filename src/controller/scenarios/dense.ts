@@ -139,7 +139,7 @@ export function oldDirectory(turn: Turn): Plan | null {
   if (electionMs === undefined || given.timeLimitMs !== undefined) {
     return null;
   }
-  const timing = { at: `${random.integer(5, 10) * electionMs}ms`, for: `${random.integer(1, 10) * electionMs}ms` };
+  const timing = { at: `${random.integer(5, 10) * electionMs}ms`, for: `${random.integer(4, 12) * electionMs}ms` };
   return { ...densePlan(turn, []), nemeses: [nemesisSpec('disk', { fault: 'rollback', ...timing })] };
 }
 

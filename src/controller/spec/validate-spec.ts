@@ -60,6 +60,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     }
 
     requireSimulator(nemesis, spec, system);
+    requireLoneRollback(nemesis, spec);
 
     // Some nemeses need something of the system.
     const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
@@ -88,11 +89,19 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
 /** Throws a UsageError if a real cluster is given an option that only the simulator can honor. */
 function requireSimulator({ name, options }: NemesisSpec, { backend }: RunSpec, system: SystemDefinition): void {
   const option = formatPairs(options).find(
-    (pair) => pair === 'every=dense' || (name === 'power' && pair === 'call=tear'),
+    (pair) => pair === 'every=dense' || ['power:call=tear', 'disk:fault=rollback'].includes(`${name}:${pair}`),
   );
   if (option !== undefined && backend !== 'sim') {
     const remedy = `Omit ${option}.${suggestBackend('sim', system)}`;
     throw new UsageError('wrong-backend', `--nemesis ${name}:${option} requires --backend sim`, { remedy });
+  }
+}
+
+function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpec): void {
+  if (name === 'disk' && options['fault'] === 'rollback' && (nemeses.length > 1 || !('at' in options))) {
+    const message =
+      '--nemesis disk:fault=rollback must be the only fault of its run, or a correct system may lose data';
+    throw usageError(message, 'Give it a time with at=, and omit other nemeses.');
   }
 }
 

@@ -52,8 +52,10 @@ export const disk: NemesisKind = {
     };
   },
   needsDiskFaults: true,
-  isInjectable: ({ disks }, options) =>
-    disks !== null && (options.get('fault') !== 'rollback' || disks.copy !== undefined),
+  // The rules for a program's own traces would blame it for what a rollback takes.
+  isInjectable: ({ disks, system }, options) =>
+    disks !== null &&
+    (options.get('fault') !== 'rollback' || (disks.copy !== undefined && system.observer?.traceFile === undefined)),
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], allFaultTypes, 'fault');
     const nodes = targetedNodes(target, cluster);

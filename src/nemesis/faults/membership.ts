@@ -2,6 +2,7 @@
 // voters and learners. The fault's shape decides which stages there are: see membership-shapes.ts.
 // The evidence is which nodes confirm a stage, by reporting that it is committed.
 
+import { nowMs } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
   awaitMembership,
@@ -169,6 +170,17 @@ async function changeInTurn(cluster: Cluster, stages: readonly MemberNames[]): P
   return confirmations;
 }
 
+/** As in `changeInTurn`, a request that may have timed out gets time to take effect. */
+async function requestOnce(cluster: Cluster, node: string, stage: MemberNames) {
+  const waitMs = confirmTimeoutMs * cluster.timeScale;
+  const startMs = nowMs(cluster.clock);
+  const outcome = await requestMembership(cluster, node, stage);
+  if (!outcome.ok && nowMs(cluster.clock) - startMs >= waitMs) {
+    await awaitMembership(cluster, stage, waitMs);
+  }
+  return outcome;
+}
+
 /** Deals the stages out to the nodes, and asks each for its own, whatever state it is in. */
 async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames[]): Promise<Confirmation[]> {
   const nodes = servingNodes(cluster);
@@ -176,7 +188,7 @@ async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames
   await Promise.all(
     nodes.map(async (node, nodeIndex) => {
       for (const stage of stages.filter((_, index) => index % nodes.length === nodeIndex)) {
-        const changed = await requestMembership(cluster, node, stage);
+        const changed = await requestOnce(cluster, node, stage);
         const confirmedBy = await membersReporting(cluster, stage);
         confirmations.push({ stage, confirmedBy, error: changed.ok ? undefined : changed.error.message });
       }
@@ -194,7 +206,7 @@ async function changeInAbsence(
   const absent = stages[0]!.learners;
   await cluster.partitions.cut(fault, cutLinks('halves', split(cluster.nodes, absent)));
   const confirmations = await changeInTurn(cluster, stages);
-  const repeated = absent.flatMap((node) => stages.map((stage) => requestMembership(cluster, node, stage)));
+  const repeated = absent.flatMap((node) => stages.map((stage) => requestOnce(cluster, node, stage)));
   await Promise.all([...repeated, cluster.partitions.heal(fault)]);
   return confirmations;
 }

@@ -4,10 +4,8 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
-import { isTexts, recordOf } from '../../base/value-checks.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { findLeader, nodeStatus } from '../../cluster/status.ts';
-import type { NewOperation } from '../../history/operation.ts';
+import { findLeader, nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 
@@ -27,7 +25,7 @@ export function createRollback(node: string, cluster: Cluster): Fault {
       remedy: 'Replay the run in a simulation: --backend sim.',
     });
   }
-  let copy: { readonly term: number | undefined; readonly startCount: number; restore(): void } | undefined;
+  let copy: { readonly status: ReportedStatus | null; readonly startCount: number; restore(): void } | undefined;
 
   return {
     description: `rollback on ${node}`,
@@ -36,13 +34,13 @@ export function createRollback(node: string, cluster: Cluster): Fault {
 
     inject: async () => {
       const status = await nodeStatus(cluster, node, statusTimeoutMs);
-      copy = { term: status?.term, startCount: cluster.startCount(node), restore: copyDisk(node) };
+      copy = { status, startCount: cluster.startCount(node), restore: copyDisk(node) };
       return { evidence: [`${node}: disk copied`], effective: false, observed: {} };
     },
 
     heal: async () => {
       const status = await nodeStatus(cluster, node, statusTimeoutMs);
-      const isSameFollower = status?.isLeader === false && status.term === copy?.term;
+      const isSameFollower = status?.isLeader === false && status.term > 0 && status.term === copy?.status?.term;
       if (!isSameFollower || copy?.startCount !== cluster.startCount(node)) {
         return {
           evidence: [`${node}: spared, as it has not followed one leader throughout`],
@@ -55,30 +53,12 @@ export function createRollback(node: string, cluster: Cluster): Fault {
       copy.restore();
       await sleep(cluster.clock, downtimeMs * cluster.timeScale);
       await cluster.restart(node);
-      const { state, detail } = await cluster.observe(node);
+      const [copied, reached] = [copy.status, status].map((known) => known?.lastIndex ?? known?.commitIndex ?? 0);
       return {
-        evidence: [`${node}: process ${detail} on the copy`],
-        effective: state === 'running',
-        observed: { state },
+        evidence: [`${node}: restarted on a copy from entry ${copied}, after it had reported entry ${reached}`],
+        effective: reached !== copied,
+        observed: { copied, reached },
       };
     },
   };
-}
-
-export function nodesRolledBackBy({ process, f, value }: NewOperation): readonly string[] {
-  if (process !== 'nemesis' || f !== 'start-disk') {
-    return [];
-  }
-  const { hit, target } = recordOf(value);
-  return isTexts(hit) && recordOf(target)['fault'] === 'rollback' ? hit : [];
-}
-
-/** Whether an event only blames one of these nodes for losing what the fault took from it. */
-export function isCausedByRollback({ f, value }: NewOperation, rolledBack: readonly string[]): boolean {
-  if (f !== 'broken-rule') {
-    return false;
-  }
-  const { rule, nodes } = recordOf(value);
-  const isLoss = rule === 'durable-log' || rule === 'follower-progress';
-  return isLoss && isTexts(nodes) && nodes.some((node) => rolledBack.includes(node));
 }

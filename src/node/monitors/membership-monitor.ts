@@ -3,10 +3,9 @@
 // - A call resolves only if the cluster has had what it asked for, at some time during the call.
 // - A leader begins only changes that a caller wants, given the members at that time. A call that
 //   has ended wants nothing more once it has definitely failed, or a later call has succeeded.
-// - A leader hands the decisions only to voters of which a majority responds. The built-in node
-//   never forces a change.
+// - A leader hands the decisions only to voters of which a majority stores new entries. The
+//   built-in node never forces a change.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { finalConfiguration, isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
@@ -25,8 +24,8 @@ export class MembershipMonitor {
   readonly #onViolation: (violation: RuleViolation) => void;
   /** The calls that may still take effect. */
   readonly #calls = new Set<TrackedCall>();
-  /** For each leader, the nodes that it has heard since it began its latest change. */
-  readonly #responders = new Map<NodeId, Set<NodeId>>();
+  /** For each leader, its last index before its latest change, and who has stored more since. */
+  readonly #rollCalls = new Map<NodeId, { readonly lastIndex: number; readonly responders: Set<NodeId> }>();
   /** The highest commit index of any node, and the members at that index. */
   #commitIndex = -1;
   #members: Configuration = [];
@@ -78,7 +77,7 @@ export class MembershipMonitor {
       return;
     }
     if (target !== targetOf(before)) {
-      this.#responders.delete(node);
+      this.#rollCalls.set(node, { lastIndex: before.log.last, responders: new Set([node]) });
       this.#checkWanted(node, after, target);
     }
     this.#checkLiveMajority(node, step);
@@ -96,9 +95,13 @@ export class MembershipMonitor {
   }
 
   #checkLiveMajority(node: NodeId, { before, after, events }: ObservedStep): void {
-    const responders = getOrCreate(this.#responders, node, () => new Set([node]));
+    const { lastIndex, responders } = this.#rollCalls.get(node)!;
     for (const event of events) {
-      if (event.type === 'receive') {
+      if (
+        event.type === 'receive' &&
+        event.message.kind === 'append-accepted' &&
+        event.message.matchIndex > lastIndex
+      ) {
         responders.add(event.from);
       }
     }
@@ -109,7 +112,10 @@ export class MembershipMonitor {
     }
     const target = finalConfiguration(latest);
     if (!hasMajority(target, responders)) {
-      this.#report(node, `changes the members to ${format(target)} without hearing from a majority of those voters`);
+      this.#report(
+        node,
+        `changes the members to ${format(target)} before a majority of those voters has stored a new entry`,
+      );
     }
   }
 

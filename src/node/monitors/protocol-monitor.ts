@@ -74,6 +74,8 @@ export class ProtocolMonitor {
    * before the restart.
    */
   readonly #starting = new Set<NodeId>();
+  /** For each node that still lacks entries which a rollback took, the index of the last. */
+  readonly #lostUpTo = new Map<NodeId, number>();
   readonly #clocks = new Map<NodeId, () => number>();
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
@@ -110,6 +112,10 @@ export class ProtocolMonitor {
       }
     }
     return latest?.node ?? null;
+  }
+
+  onRollback(node: NodeId): void {
+    this.#lostUpTo.set(node, this.#states.get(node)?.log.last ?? 0);
   }
 
   /** Returns null while the node is starting. */
@@ -230,13 +236,16 @@ export class ProtocolMonitor {
     // Compare the old and new logs only if the new one starts at or before the old commit index. A
     // later start means that the node restarted from a leader's snapshot, which it had stored but
     // not yet installed. That snapshot legitimately replaces the log.
-    if (recovered.logStart.index <= last.commitIndex) {
+    if (recovered.logStart.index <= last.commitIndex && !this.#lostUpTo.has(node)) {
       this.#history.check(checkDurableLog(node, durableIndex, new StateLog(last), new StateLog(recovered)));
     }
   }
 
   #checkStep(node: NodeId, before: State, after: State): void {
     this.#states.set(node, after);
+    if (after.durableIndex >= (this.#lostUpTo.get(node) ?? Number.POSITIVE_INFINITY)) {
+      this.#lostUpTo.delete(node);
+    }
     const { term, votedFor, role } = after;
     const isNewTerm = term !== before.term;
     if (votedFor !== before.votedFor || isNewTerm) {
@@ -436,7 +445,7 @@ export class ProtocolMonitor {
       return;
     }
     const match = matchIndexOf(leaderState, node);
-    if (log.last >= match) {
+    if (log.last >= match || this.#lostUpTo.has(node)) {
       return;
     }
     // The node's log is shorter than the leader's matchIndex for it. If the node had that entry

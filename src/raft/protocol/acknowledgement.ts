@@ -67,9 +67,6 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
   maybeSendTimeoutNow(context);
   context.shouldReplicate = true;
   confirmReads(context);
-  if (round > progress.round) {
-    advanceChange(context);
-  }
 }
 
 /** Records that a follower's log matches up to `matchIndex`, and starts pipelining to it. */

@@ -18,7 +18,7 @@ import {
   withLearners,
 } from './configuration.ts';
 import type { Configuration, NodeId, Request } from './messages.ts';
-import { appendAsLeader, beginRound, broadcastHeartbeat, progressOf, replicateToAll } from './replication.ts';
+import { appendAsLeader, progressOf, replicateToAll } from './replication.ts';
 import type { MembershipChange, Requester, State } from './state.ts';
 import { definiteFailure, reply, type StepContext } from './step-context.ts';
 import { abandonChange, becomeFollower } from './step-down.ts';
@@ -26,7 +26,7 @@ import { abandonChange, becomeFollower } from './step-down.ts';
 /**
  * Starts a membership change using joint consensus (section 6):
  * 1. New voters are added as learners and catch up on the log (dissertation, section 4.2.1).
- * 2. In a *roll call*, a majority of the future voters must answer a new round of heartbeats.
+ * 2. In a *roll call*, a majority of the future voters must store a new entry.
  *    Without them, the next step could neither be completed nor undone.
  * 3. In the joint configuration, decisions require separate majorities of the old and the new
  *    voters.
@@ -109,7 +109,7 @@ function cancels(target: Configuration, change: MembershipChange, current: Confi
 
 /**
  * Advances a membership change to its next stage if it is ready. Called after each commit and
- * whenever a follower responds.
+ * whenever a node has stored entries.
  */
 export function advanceChange(context: StepContext): void {
   const { state } = context;
@@ -176,14 +176,15 @@ function areVotersReady(context: StepContext, change: MembershipChange): boolean
     return true;
   }
 
-  const round = rollCall?.round ?? context.leader.round + 1;
-  const hasLiveMajority = hasQuorum(target, (id) => id === state.config.id || progressOf(state, id).round >= round);
-  if (!hasLiveMajority && rollCall === null) {
-    beginRound(context);
-    broadcastHeartbeat(context);
-    context.updateLeader({ change: { ...change, rollCall: { round, checks: 0 } } });
+  if (rollCall === null) {
+    // Heartbeats would prove too little: a node answers them even if its disk hangs.
+    appendAsLeader(context, [{ kind: 'noop', term: state.term }]);
+    context.shouldReplicate = true;
+    context.updateLeader({ change: { ...change, rollCall: { index: state.log.last + 1, checks: 0 } } });
+    return false;
   }
-  return hasLiveMajority;
+  const storedIndex = (id: NodeId) => (id === state.config.id ? state.durableIndex : progressOf(state, id).match);
+  return hasQuorum(target, (id) => storedIndex(id) >= rollCall.index);
 }
 
 /**

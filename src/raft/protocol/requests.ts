@@ -4,7 +4,7 @@
 
 import { isVoter, latestConfiguration, leavingMembers } from './configuration.ts';
 import { becomeCandidate } from './election.ts';
-import { startChange } from './membership.ts';
+import { advanceChange, startChange } from './membership.ts';
 import type { ClientRequest, ClientResponse, Entry, NodeId, RequestErrorCode } from './messages.ts';
 import { appendAsLeader, isTrackedPeer, progressOf } from './replication.ts';
 import type { PendingRequest, Requester, State } from './state.ts';
@@ -270,6 +270,16 @@ export function maybeSendTimeoutNow(context: StepContext): void {
 function canTakeOver(state: State, follower: NodeId): boolean {
   const { match, applyLag } = progressOf(state, follower);
   return match >= state.log.last && applyLag === null;
+}
+
+/** Calls off a transfer whose local caller has given up, unless its target has been told. */
+export function forgetTransfer(context: StepContext, requestIds: readonly number[]): void {
+  const { role, config } = context.state;
+  const transfer = role.name === 'leader' ? role.transfer : null;
+  if (transfer?.origin === config.id && !transfer.timeoutNowSent && requestIds.includes(transfer.requestId)) {
+    context.updateLeader({ transfer: null });
+    advanceChange(context);
+  }
 }
 
 export function onTimeoutNow(context: StepContext, term: number): void {

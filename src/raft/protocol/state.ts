@@ -196,10 +196,10 @@ export interface MembershipChange {
   readonly target: Configuration;
   readonly force: boolean;
   /**
-   * The heartbeat round that a majority of the future voters must answer, and the number of quorum
-   * checks since it began. Null until the new voters have caught up.
+   * The entry that a majority of the future voters must store, and the number of quorum checks
+   * since it was appended. Null until the new voters have caught up.
    */
-  readonly rollCall: { readonly round: number; readonly checks: number } | null;
+  readonly rollCall: { readonly index: number; readonly checks: number } | null;
   /**
    * The log index of the change's final configuration, or null until it has been appended. The
    * change is complete once that configuration is committed.

@@ -37,10 +37,18 @@ import {
 } from './election.ts';
 import type { Effect, Event, Step, TimerName, Transition } from './events.ts';
 import { onAppendEntries, onApplyLag, onCommit } from './follower.ts';
+import { advanceChange } from './membership.ts';
 import type { Message, NodeId } from './messages.ts';
 import { onForwardRead, onRead, onReadIndex } from './reads.ts';
 import { onBacklog, onHeartbeatTimeout, onLogRead, onSnapshotDeleted, replicateToAll } from './replication.ts';
-import { onForward, onForwardDropped, onForwardResponses, onRequests, onTimeoutNow } from './requests.ts';
+import {
+  forgetTransfer,
+  onForward,
+  onForwardDropped,
+  onForwardResponses,
+  onRequests,
+  onTimeoutNow,
+} from './requests.ts';
 import { Sequence } from './sequence.ts';
 import { onInstallSnapshot, onLocalSnapshot, onSnapshotReceived } from './snapshots.ts';
 import type { DurableState, ProtocolConfig, State } from './state.ts';
@@ -85,6 +93,7 @@ function handle(context: StepContext, event: Event): void {
       break;
     case 'give-up':
       forgetRequests(context, event.requestIds);
+      forgetTransfer(context, event.requestIds);
       break;
     case 'unsent':
       onForwardDropped(context, event.requestIds);
@@ -266,6 +275,10 @@ function onPersisted(context: StepContext, write: number): void {
   // A node counts its own vote and its own entries only once they are durable.
   countSelfVoteIfDurable(context);
   advanceCommitIndex(context);
+  const { role } = context.state;
+  if (role.name === 'leader' && role.change?.rollCall) {
+    advanceChange(context);
+  }
 }
 
 /**

@@ -35,10 +35,6 @@ export function planRole(id: NodeId, role: 'voter' | 'learner'): MembershipPlan 
   };
 }
 
-export function planRemoval(id: NodeId): MembershipPlan {
-  return (current) => current.filter((member) => member.id !== id);
-}
-
 export function planReplacement(expected: Configuration, target: Configuration): MembershipPlan {
   // An earlier attempt may have added the learners, or completed the change.
   const start = finalConfiguration(sortById(expected));
