@@ -176,6 +176,7 @@ function randomLimits(
   const denseChunkBytes = [16, 40, 150].map((bytes) => bytes + paddingBytes / 10);
   const limits = {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
+    catchUpBytes: random.fork('catch-up').pick([0, 10_000, 1_000_000]),
     chunkBytes: random.pick(hasDenseFaults(nemeses) ? denseChunkBytes : [500, 5000]),
     maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
     // With the `disk` application, each node opens its own session, so the session limit must be

@@ -245,6 +245,7 @@ export class LocalMember {
       isRemoved: this.#exclusion === 'removed',
       stalledDiskCall: this.#diskWatchdog.stalledCall,
       position: this.#application.position,
+      isConnected: (member) => this.#transport?.isConnected(member) ?? false,
       clientAddressOf: (member) => this.#transport?.clientAddressOf(member) ?? null,
     });
   }
@@ -302,13 +303,13 @@ export class LocalMember {
     }
     // A follower that has just died still counts as active, but its connection may have closed.
     const followers = this.status().followers ?? [];
-    const connected = followers.filter(({ id }) => this.#transport?.isConnected(id));
+    const connected = followers.filter(({ isConnected }) => isConnected);
     const to = pickTransferTarget(connected) ?? pickTransferTarget(followers);
     if (to === null) {
       return;
     }
 
-    const request = { type: 'transfer-leadership', to } as const;
+    const request = { type: 'transfer-leadership', to, acceptsLag: true } as const;
     const submit = () =>
       toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
     // A failed transfer can be ignored, because the other nodes will elect a leader after an

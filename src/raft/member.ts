@@ -35,6 +35,8 @@ export interface NodeLimits
   > {
   /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes: number;
+  /** The space for the log that followers need, in addition to twice the snapshot's size. */
+  readonly catchUpBytes: number;
   /** The memory for unapplied messages, in bytes, above which the node takes no new entries. */
   readonly maxUnappliedBytes: number;
 }
@@ -48,6 +50,7 @@ export const defaultLimits: NodeLimits = {
   maxUncommittedBytes: 2 * defaultMemoryLimitBytes,
   chunkBytes: 128 * 1024,
   segmentBytes: defaultSizes.segmentBytes,
+  catchUpBytes: defaultSizes.catchUpBytes,
   maxUnappliedBytes: 16 * 1024 * 1024,
 };
 
@@ -111,9 +114,9 @@ export async function assembleMember(
   const { clock, disk, network, step } = ports;
   const random = ports.random ?? seededRandom(config.seed ?? seedFromClock(clock));
 
-  const { segmentBytes, maxUnappliedBytes, ...limits } = { ...defaultLimits, ...ports.limits };
+  const { segmentBytes, catchUpBytes, maxUnappliedBytes, ...limits } = { ...defaultLimits, ...ports.limits };
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
-  const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
+  const storage = new FileStorage(clock, disk, directory, { segmentBytes, catchUpBytes, snapshotChunkBytes });
   // Mix the time into the random source for the directory ID, so the ID is unique even if every
   // start uses the same seed.
   const directoryRandom = ports.ids ?? random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
@@ -160,10 +163,11 @@ function transportSettings(config: ResolvedRaftConfig, boot: number): PeerTransp
 
 /**
  * One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a snapshot
- * could be outdated before it has arrived. They grow up to 64-fold, and stop growing at 1 MiB.
+ * could be outdated before it has arrived. They grow up to 64-fold, and stop growing at 2 MiB.
+ * That is half of what the log carries in a round trip, and twice a snapshot's size of log is kept.
  */
 function maxChunkBytesFor(firstChunkBytes: number): number {
-  const ceilingBytes = Math.max(firstChunkBytes, 1024 * 1024);
+  const ceilingBytes = Math.max(firstChunkBytes, 2 * 1024 * 1024);
   return Math.min(64 * firstChunkBytes, ceilingBytes);
 }
 
@@ -181,7 +185,7 @@ export function configuredMembers({ join, addresses }: Pick<ResolvedRaftConfig, 
  * joins later. The settings assume the timeouts of `defaultTiming`.
  */
 export function defaultProtocolConfig(self: NodeId, voters: readonly NodeId[]): ProtocolConfig {
-  const { segmentBytes: _, maxUnappliedBytes: __, ...limits } = defaultLimits;
+  const { segmentBytes: _segment, catchUpBytes: _catchUp, maxUnappliedBytes: _unapplied, ...limits } = defaultLimits;
   // The caller brings its own transport, so the members need no addresses.
   const addresses = Object.fromEntries(voters.map((id) => [id, '']));
   const defaults = { join: false, timing: defaultTiming, compaction: defaultCompaction, leaseClockDrift: null };
@@ -192,7 +196,7 @@ function protocolConfig(
   config: Pick<ResolvedRaftConfig, 'self' | 'join' | 'addresses' | 'timing' | 'compaction' | 'leaseClockDrift'>,
   initialMembers: Configuration,
   newLogId: number | null,
-  limits: Omit<NodeLimits, 'segmentBytes' | 'maxUnappliedBytes'>,
+  limits: Omit<NodeLimits, 'segmentBytes' | 'catchUpBytes' | 'maxUnappliedBytes'>,
 ): ProtocolConfig {
   const { self: id, timing, compaction, leaseClockDrift } = config;
   const [minElectionTimeoutMs] = timing.electionTimeoutMs;

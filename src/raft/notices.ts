@@ -55,6 +55,8 @@ export type NoticeCode =
   | 'slow-link'
   /** 16 MiB of messages are waiting for the state machine. Reported at most once a minute. */
   | 'slow-apply'
+  /** The log that the leader kept for a follower has grown too long, or is damaged. */
+  | 'catch-up-abandoned'
   /** A peer sent an invalid message. */
   | 'bad-message'
   /** A new member's directory ID cannot be persisted. */

@@ -95,6 +95,8 @@ export interface FollowerStatus {
    * initially reports true for every follower.
    */
   readonly isActive: boolean;
+  /** Whether the leader has a connection to it. This shows a crash sooner than `isActive`. */
+  readonly isConnected: boolean;
   /**
    * The index of the last entry known to be durable on the follower, or 0 if nothing is known yet.
    */
@@ -112,10 +114,11 @@ export interface FollowerStatus {
 
 /** The fields of `RaftStatus` that are not part of the protocol's state. */
 type StatusContext = Pick<RaftStatus, 'boot' | 'logId' | 'isRemoved' | 'stalledDiskCall' | 'position'> & {
+  readonly isConnected: (member: NodeId) => boolean;
   readonly clientAddressOf: (member: NodeId) => string | null;
 };
 
-export function statusOf(state: State, { clientAddressOf, ...context }: StatusContext): RaftStatus {
+export function statusOf(state: State, { clientAddressOf, isConnected, ...context }: StatusContext): RaftStatus {
   const { config, role, term, log, commitIndex, snapshot, configurations } = state;
   const clientAddresses = latestConfiguration(state).flatMap(({ id }) => {
     const address = clientAddressOf(id);
@@ -136,7 +139,7 @@ export function statusOf(state: State, { clientAddressOf, ...context }: StatusCo
     membersAreCommitted: configurations.length === 1,
     change: changeStatus(state),
     transferringTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
-    followers: role.name === 'leader' ? followerStatuses(state, role.progress) : null,
+    followers: role.name === 'leader' ? followerStatuses(state, role.progress, isConnected) : null,
     // Keep this spread last. If the object literal began with it, V8 would create a new hidden
     // class for every status object, which is slow.
     ...context,
@@ -160,7 +163,11 @@ function changeStatus(state: State): ChangeStatus | null {
   return { stage: change.finalIndex === null ? 'catching-up' : 'settling', target: copyMembers(change.target) };
 }
 
-function followerStatuses(state: State, progress: readonly Progress[]): FollowerStatus[] {
+function followerStatuses(
+  state: State,
+  progress: readonly Progress[],
+  isConnected: StatusContext['isConnected'],
+): FollowerStatus[] {
   return latestConfiguration(state).flatMap(({ id, role }, index) => {
     const follower = progress[index];
     if (id === state.config.id || follower === undefined) {
@@ -174,6 +181,7 @@ function followerStatuses(state: State, progress: readonly Progress[]): Follower
         id,
         role,
         isActive: missedQuorumChecks < 2,
+        isConnected: isConnected(id),
         match,
         unapplied,
         lag: state.log.last - match + unapplied,

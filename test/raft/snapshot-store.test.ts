@@ -3,6 +3,7 @@ import { type Callback, ChaosError, failure, type Outcome, success } from '../..
 import { SnapshotStore } from '../../src/raft/driver/snapshot-store.ts';
 import type { SnapshotMeta } from '../../src/raft/protocol/messages.ts';
 import type { SnapshotChunk, SnapshotChunkWrite, Storage } from '../../src/raft/storage/storage.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { fastClock } from './plain-disk.ts';
 
 function snapshotAt(index: number): SnapshotMeta {
@@ -98,4 +99,18 @@ it('counts the snapshots that were stored, and not the ones that failed', () => 
     replies.shift()?.(outcome);
   }
   expect([heard, store.stats.count, store.saving]).toEqual([['stored', 'ENOSPC'], 1, false]);
+});
+
+it('sends larger and larger chunks to a follower that is 300 ms away', async () => {
+  const sizes: number[] = [];
+  const readSnapshot: Storage['readSnapshot'] = (_index, _offset, maxBytes, done) =>
+    done(success({ data: new Uint8Array(maxBytes), last: false }));
+  const clock = virtualClock();
+  const store = new SnapshotStore({ readSnapshot } as Storage, clock, () => {});
+  for (const offset of [0, 10, 30, 70]) {
+    const request = { index: 5, offset, minChunkBytes: 10, maxChunkBytes: 50 };
+    store.readChunkFor('n2', request, (chunk) => sizes.push(chunk!.data.length));
+    await clock.run(clock.nowNs() + 300e6);
+  }
+  expect(sizes).toEqual([10, 20, 40, 50]);
 });

@@ -1,11 +1,7 @@
-import { bytesOf, type NodeId } from '../../raft/protocol/messages.ts';
+import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress } from '../../raft/protocol/state.ts';
-import { defaultSizes } from '../../raft/storage/file-storage.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import { followersOf } from './followers.ts';
-
-/** Well below the space that a leader has for followers, whatever the overhead on disk. */
-const maxWrittenBytes = defaultSizes.catchUpBytes / 4;
 
 /**
  * Checks that a follower that keeps responding gets one snapshot from a leader, and then the log.
@@ -15,20 +11,22 @@ export class CatchUpMonitor {
   readonly #report: (problem: string) => void;
   /** The index of the snapshot that each follower is receiving, or has received. */
   readonly #snapshots = new Map<NodeId, number>();
-  #writtenBytes = 0;
+  #commitIndex = 0;
+  /** Snapshots up to this index may be in vain, because the leader has given notice of that. */
+  #abandonedIndex = 0;
 
   constructor(report: (problem: string) => void) {
     this.#report = report;
   }
 
-  stepped({ before, after, effects }: ObservedStep): void {
-    for (const effect of effects) {
-      if (effect.type === 'persist') {
-        this.#writtenBytes += effect.write.entries.reduce((bytes, entry) => bytes + bytesOf(entry), 0);
-      }
-    }
+  onAbandoned(): void {
+    this.#abandonedIndex = this.#commitIndex;
+  }
+
+  stepped({ before, after }: ObservedStep): void {
+    this.#commitIndex = after.commitIndex;
     const hasSameFollowers = after.role.name === 'leader' && after.configurations === before.configurations;
-    if (before.role.name !== 'leader' || !hasSameFollowers || this.#writtenBytes > maxWrittenBytes) {
+    if (before.role.name !== 'leader' || !hasSameFollowers) {
       this.#snapshots.clear();
       return;
     }
@@ -52,7 +50,7 @@ export class CatchUpMonitor {
     }
     const { index } = mode.snapshot;
     const earlier = this.#snapshots.get(id) ?? index;
-    if (earlier !== index) {
+    if (earlier !== index && earlier > this.#abandonedIndex) {
       this.#report(
         `sends ${id} the snapshot at entry ${index}, although ${id} has kept responding since the one at ${earlier}`,
       );

@@ -1,6 +1,7 @@
 import { busyEntries } from '../../raft/driver/batch-delay.ts';
-import type { NodeId } from '../../raft/protocol/messages.ts';
+import type { NodeId, Request } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
+import type { Raft } from '../../raft/raft.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import { followersOf } from './followers.ts';
 
@@ -16,6 +17,9 @@ export class HandoverMonitor {
   #operatorTransfers = 0;
   /** Whether the stopping node has had a successor all along, and has not tried to hand over. */
   #owesHandover = false;
+  #raft: Pick<Raft, 'status' | 'metrics'> | null = null;
+  /** The followers that have been without a connection at some time during the stop. */
+  readonly #disconnected = new Set<NodeId>();
 
   constructor(report: (problem: string) => void) {
     this.#report = report;
@@ -30,9 +34,14 @@ export class HandoverMonitor {
     };
   }
 
+  onStarted(raft: Pick<Raft, 'status' | 'metrics'>): void {
+    this.#raft = raft;
+  }
+
   onStop(): void {
     if (this.#phase === 'running') {
       this.#phase = 'stopping';
+      this.#trackConnections();
       this.#owesHandover = this.#operatorTransfers === 0 && this.#state !== null && canHandOverAtOnce(this.#state);
     }
   }
@@ -55,21 +64,39 @@ export class HandoverMonitor {
       return;
     }
 
+    this.#trackConnections();
     this.#owesHandover = canHandOverAtOnce(after);
     for (const { request } of events.flatMap((event) => (event.type === 'request' ? event.requests : []))) {
       if (request.type === 'transfer-leadership') {
         this.#owesHandover = false;
-        this.#checkSuccessor(request.to, before);
+        this.#checkSuccessor(request, before);
       }
     }
   }
 
-  #checkSuccessor(target: NodeId, state: State): void {
-    const ready = successorsOf(state).filter(
-      ({ progress }) => progress.match === state.log.last && progress.applyLag === null,
-    );
-    if (ready.length > 0 && !ready.some(({ id }) => id === target)) {
-      this.#report(`stops and hands over to ${target}, which is behind, although ${ready[0]!.id} has caught up`);
+  #trackConnections(): void {
+    // A node that has failed has no status.
+    const followers = this.#raft?.metrics().up ? this.#raft.status().followers : null;
+    for (const { id, isConnected } of followers ?? []) {
+      if (!isConnected) {
+        this.#disconnected.add(id);
+      }
+    }
+  }
+
+  #checkSuccessor({ to, acceptsLag }: Request & { type: 'transfer-leadership' }, state: State): void {
+    const voters = successorsOf(state).map(({ id, progress }) => ({
+      id,
+      applied: progress.match - (progress.applyLag?.messages ?? 0),
+    }));
+    const chosen = voters.find(({ id }) => id === to)?.applied ?? Number.NEGATIVE_INFINITY;
+    const better = voters.find(({ id, applied }) => applied > chosen && !this.#disconnected.has(id));
+    if (better !== undefined) {
+      this.#report(`stops and hands over to ${to}, although ${better.id} is less far behind`);
+    }
+    // With this flag, the rule `stalled` requires the transfer to go ahead.
+    if (!acceptsLag) {
+      this.#report(`stops, but would leave no leader if ${to} had messages to apply`);
     }
   }
 
@@ -83,7 +110,7 @@ export class HandoverMonitor {
       return;
     }
     const applyLag = followersOf(after).find(({ id }) => id === transfer.to)?.progress.applyLag;
-    if (applyLag) {
+    if (applyLag && !transfer.acceptsLag) {
       this.#report(`hands over to ${transfer.to}, which has yet to apply ${applyLag.messages} messages`);
     }
   }

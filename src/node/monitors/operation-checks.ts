@@ -47,7 +47,16 @@ export function withOperationChecks(
       const onOutcome = inner.onCall(route);
       return route === 'POST /transfer' ? handover.trackTransfer(onOutcome) : onOutcome;
     },
-    onStarted: (raft) => status.onStarted(raft),
+    onNotice: (code) => {
+      inner.onNotice(code);
+      if (code === 'catch-up-abandoned') {
+        catchUp.onAbandoned();
+      }
+    },
+    onStarted: (raft) => {
+      status.onStarted(raft);
+      handover.onStarted(raft);
+    },
     onStop: () => {
       handover.onStop();
       return () => {

@@ -1,13 +1,19 @@
 import { deliveryOverheadBytes } from '../../raft/driver/application-queue.ts';
-import { defaultLimits } from '../../raft/member.ts';
+import { defaultLimits, type NodeLimits } from '../../raft/member.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import { segmentNumbers } from '../../raft/storage/segments.ts';
-import { snapshotIndices } from '../../raft/storage/snapshot-files.ts';
+import { snapshotFileName, snapshotIndices } from '../../raft/storage/snapshot-files.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import type { StoredFiles } from '../../system/observer.ts';
 import type { RaftSettings } from '../options.ts';
 import { simulatedDirectory } from '../simulated-log.ts';
 import { followersOf } from './followers.ts';
+
+/** The segments below `segment` have no entries after `index`. */
+interface SegmentMark {
+  readonly segment: number;
+  readonly index: number;
+}
 
 /**
  * Checks the bounds on one incarnation's memory and disk. They are counted in entries and files,
@@ -16,6 +22,7 @@ import { followersOf } from './followers.ts';
 export class ResourceMonitor {
   readonly #report: (problem: string) => void;
   readonly #disk: StoredFiles;
+  readonly #limits: NodeLimits;
   readonly #snapshotEvery: number;
   /** So many unapplied messages exceed the limit even if they are empty. */
   readonly #maxUnapplied: number;
@@ -30,14 +37,16 @@ export class ResourceMonitor {
   #highestIndex = 0;
   /** The lowest match index of any follower since the last snapshot. */
   #lowestMatch = Number.POSITIVE_INFINITY;
-  /** The segments below `segment` have no entries after `index`. */
-  #mark: { readonly segment: number; readonly index: number } | null = null;
+  /** Marks that wait for all followers to pass them, and only for a snapshot. */
+  #mark: SegmentMark | null = null;
+  #coveredMark: SegmentMark | null = null;
 
   constructor({ compaction, limits }: RaftSettings, disk: StoredFiles, report: (problem: string) => void) {
     this.#report = report;
     this.#disk = disk;
+    this.#limits = { ...defaultLimits, ...limits };
     this.#snapshotEvery = compaction?.snapshotEvery ?? Number.POSITIVE_INFINITY;
-    this.#maxUnapplied = (limits.maxUnappliedBytes ?? defaultLimits.maxUnappliedBytes) / deliveryOverheadBytes;
+    this.#maxUnapplied = this.#limits.maxUnappliedBytes / deliveryOverheadBytes;
   }
 
   /** A lower bound on the committed messages that are waiting for the state machine. */
@@ -71,10 +80,9 @@ export class ResourceMonitor {
       }
     }
 
-    // A follower's match index is lowest when the leader begins to track it.
-    const hasNewFollowers = after.configurations !== before.configurations || after.role.name !== before.role.name;
-    if (after.role.name === 'leader' && (hasNewFollowers || this.#lowestMatch === Number.POSITIVE_INFINITY)) {
-      this.#lowestMatch = Math.min(this.#lowestMatch, ...followersOf(after).map(({ progress }) => progress.match));
+    // A match index can also fall, if its follower has gone back in time.
+    for (const { progress } of followersOf(after)) {
+      this.#lowestMatch = Math.min(this.#lowestMatch, progress.match);
     }
     this.#trackDueSnapshot(after);
   }
@@ -92,6 +100,11 @@ export class ResourceMonitor {
       this.#excessEntries = 0;
       return;
     }
+    const added = after.role.name === 'leader' ? after.log.slice(before.log.last + 1, after.log.last) : [];
+    if (added.some(({ kind }) => kind === 'message')) {
+      this.#report(`accepts a message as leader, although it has ${unapplied} to apply, which is over its limit`);
+    }
+
     // One window may be on its way, and acknowledgements from before may release more.
     const { maxEntriesPerMessage, maxInflightMessages } = after.config;
     this.#excessEntries += after.log.last - before.log.last;
@@ -123,14 +136,34 @@ export class ResourceMonitor {
       this.#report(`keeps the snapshot at entry ${oldSnapshot} on disk, although it has three newer ones`);
     }
 
+    const segments = segmentNumbers(names);
+    this.#checkCatchUpSpace(snapshotIndex, segments);
     if (this.#mark !== null && neededIndex <= this.#mark.index) {
       return;
     }
-    const segments = segmentNumbers(names);
     if (this.#mark !== null && segments[0]! < this.#mark.segment) {
       this.#report(`keeps log segment ${segments[0]} on disk, although no node needs an entry before ${neededIndex}`);
     }
+    this.#mark = this.#newMark(segments);
+  }
+
+  /** Checks the limit on the log that is kept for followers, however far behind they are. */
+  #checkCatchUpSpace(snapshotIndex: number, segments: readonly number[]): void {
+    const { segment, index } = this.#coveredMark ?? { segment: 0, index: 0 };
+    if (snapshotIndex <= index) {
+      return;
+    }
+    this.#coveredMark = this.#newMark(segments);
+    const excessBytes = (segment - segments[0]!) * this.#limits.segmentBytes - this.#limits.catchUpBytes;
+    const snapshot =
+      excessBytes > 0 ? this.#disk.content(`${simulatedDirectory}/${snapshotFileName(snapshotIndex)}`) : null;
+    if (snapshot !== null && excessBytes > 2 * snapshot.length) {
+      this.#report(`keeps ${segment - segments[0]!} log segments that its snapshot covers, which is over its limit`);
+    }
+  }
+
+  #newMark(segments: readonly number[]): SegmentMark {
     // The last segment may still be empty.
-    this.#mark = { segment: segments.at(-2) ?? 0, index: this.#highestIndex };
+    return { segment: segments.at(-2) ?? 0, index: this.#highestIndex };
   }
 }

@@ -121,6 +121,7 @@ const minLimits: Limits = {
   chunkBytes: 16,
   maxSessions: 1,
   segmentBytes: 1024,
+  catchUpBytes: 0,
   maxUnappliedBytes: 1000,
 };
 

@@ -283,7 +283,11 @@ export class LivenessMonitor {
       this.#report('stalled', state, 'stays leader, although it has committed its own removal from the voters');
     }
     const target = role.progress[latestConfiguration(state).findIndex(({ id }) => id === role.transfer?.to)];
-    if (role.transfer?.timeoutNowSent === false && target?.match === state.log.last && target.applyLag === null) {
+    if (
+      role.transfer?.timeoutNowSent === false &&
+      target?.match === state.log.last &&
+      (role.transfer.acceptsLag || target.applyLag === null)
+    ) {
       const problem = `does not send TimeoutNow to ${role.transfer.to}, although that node has caught up`;
       this.#report('stalled', state, problem);
     }

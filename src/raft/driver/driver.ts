@@ -99,6 +99,8 @@ export class RaftDriver {
       onDurable: (write: number) => this.#onDurable(write),
       onFailure: (error: ChaosError) => this.fail(withDiskRemedy(error)),
       catchUpIndexes: () => (this.#state === null ? [] : catchUpIndexes(this.#state)),
+      onCatchUpAbandoned: (reason: string) =>
+        this.#events.onNotice(`a follower that is behind will need a new snapshot: ${reason}`, 'catch-up-abandoned', 1),
     };
     const started = (outcome: Outcome<void>): void => {
       if (!outcome.ok) {
@@ -439,11 +441,7 @@ export class RaftDriver {
         }
         return;
       case 'reply':
-        this.#throttle.end(effect.requestId);
-        if (!this.#throttle.isEmpty) {
-          this.#scheduleStep();
-        }
-        this.#application.enqueue(() => this.#pendingCalls.complete(effect.requestId, effect.reply));
+        this.#reply(effect);
         return;
       case 'deliver':
         for (const { payload } of effect.deliveries) {
@@ -502,6 +500,19 @@ export class RaftDriver {
     return requests.length === 0 ? null : { ...message, requests };
   }
 
+  #reply({ requestId, reply }: Effect & { type: 'reply' }): void {
+    this.#throttle.end(requestId);
+    if (!this.#throttle.isEmpty) {
+      this.#scheduleStep();
+    }
+    // Behind a slow application, a definite failure would turn into a timeout.
+    if (reply.ok) {
+      this.#application.enqueue(() => this.#pendingCalls.complete(requestId, reply));
+    } else {
+      this.#pendingCalls.complete(requestId, reply);
+    }
+  }
+
   #setTimer(name: TimerName): void {
     const state = present(this.#state, 'the node must have started');
     const backoffFactor = this.#backoff?.multiplier(state) ?? 1;
@@ -548,7 +559,9 @@ export class RaftDriver {
       if (chunk === null) {
         this.#dispatch({ type: 'snapshot-deleted', to });
       } else {
-        this.#ports.transport.send(to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
+        // The sessions may be many. The first chunk's are stored, and the last chunk's installed.
+        const meta = offset === 0 || chunk.last ? snapshot : { ...snapshot, sessions: [] };
+        this.#ports.transport.send(to, { kind: 'install-snapshot', term, snapshot: meta, offset, ...chunk, round });
       }
     });
   }

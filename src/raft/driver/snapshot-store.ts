@@ -29,9 +29,9 @@ const initialBufferBytes = 16 * 1024;
 const maxPauseMs = 20;
 /**
  * If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is
- * larger.
+ * larger. It is well above any round trip, because distant followers need large chunks most.
  */
-const fastAckMs = 100;
+const fastAckMs = 2000;
 /** Acknowledgements to the leader are delayed while more received bytes than this are unstored. */
 const maxBacklogBytes = 4 * chunkBytes;
 

@@ -131,7 +131,8 @@ export type Request =
       readonly leaderTerm?: number;
     }
   | { readonly type: 'open-session'; readonly limits: SessionLimits }
-  | { readonly type: 'transfer-leadership'; readonly to: NodeId }
+  /** A stopping leader sets `acceptsLag`, since a slow successor is better than none. */
+  | { readonly type: 'transfer-leadership'; readonly to: NodeId; readonly acceptsLag?: boolean }
   | {
       readonly type: 'change-membership';
       /** The future voters and learners. */

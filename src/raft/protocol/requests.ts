@@ -207,7 +207,7 @@ function handleAdminRequest(context: StepContext, origin: NodeId, { requestId, r
   if (isSteppingDown(context)) {
     reply(context, requester, definiteFailure('transferring'));
   } else if (request.type === 'transfer-leadership') {
-    startTransfer(context, requester, request.to);
+    startTransfer(context, requester, request.to, request.acceptsLag ?? false);
   } else {
     startChange(context, requester, request);
   }
@@ -226,7 +226,7 @@ function isSteppingDown({ state }: StepContext): boolean {
  * brings the target's log up to date, and then tells the target to start an election immediately.
  * If this node is still the leader after an election timeout, it resumes accepting requests.
  */
-function startTransfer(context: StepContext, requester: Requester, to: NodeId): void {
+function startTransfer(context: StepContext, requester: Requester, to: NodeId, acceptsLag: boolean): void {
   const { role, config, commitIndex, applied } = context.state;
   if (role.name !== 'leader') {
     return;
@@ -239,7 +239,7 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
     // Waiting for a silent target would only block writes.
     reply(context, requester, definiteFailure('transfer-failed'));
   } else {
-    context.updateLeader({ transfer: { ...requester, to, timeoutNowSent: false } });
+    context.updateLeader({ transfer: { ...requester, to, acceptsLag, timeoutNowSent: false } });
     context.emit({ type: 'set-timer', timer: 'election' });
     maybeSendTimeoutNow(context);
   }
@@ -258,8 +258,8 @@ export function maybeSendTimeoutNow(context: StepContext): void {
   if (role.name !== 'leader' || role.transfer === null || role.transfer.timeoutNowSent || commitIndex < log.last) {
     return;
   }
-  const { to } = role.transfer;
-  if (!isTrackedPeer(context.state, to) || !canTakeOver(context.state, to)) {
+  const { to, acceptsLag } = role.transfer;
+  if (!isTrackedPeer(context.state, to) || !canTakeOver(context.state, to, acceptsLag)) {
     return;
   }
   context.updateLeader({ transfer: { ...role.transfer, timeoutNowSent: true }, leaseUntilMs: null });
@@ -267,9 +267,9 @@ export function maybeSendTimeoutNow(context: StepContext): void {
 }
 
 /** Whether a follower has the leader's whole log, and its application keeps up. */
-function canTakeOver(state: State, follower: NodeId): boolean {
+function canTakeOver(state: State, follower: NodeId, acceptsLag: boolean): boolean {
   const { match, applyLag } = progressOf(state, follower);
-  return match >= state.log.last && applyLag === null;
+  return match >= state.log.last && (acceptsLag || applyLag === null);
 }
 
 /** Calls off a transfer whose local caller has given up, unless its target has been told. */

@@ -285,7 +285,9 @@ export type Role =
        * The leadership transfer in progress, if any. `timeoutNowSent` is true once the target has
        * been asked to start an election.
        */
-      readonly transfer: (Requester & { readonly to: NodeId; readonly timeoutNowSent: boolean }) | null;
+      readonly transfer:
+        | (Requester & { readonly to: NodeId; readonly acceptsLag: boolean; readonly timeoutNowSent: boolean })
+        | null;
       readonly change: MembershipChange | null;
     };
 

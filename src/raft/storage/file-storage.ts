@@ -10,7 +10,7 @@
 // time, in a `JobQueue`.
 
 import { assert, present } from '../../base/assert.ts';
-import { asChaosError, type Callback, ChaosError, failure, success } from '../../base/errors.ts';
+import { asChaosError, type Callback, ChaosError, errorCode, failure, success } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { KnownCluster } from '../codec/directories.ts';
@@ -136,7 +136,7 @@ export class FileStorage implements Storage {
   }
 
   readLog(range: LogRange, done: Callback<LogSlice | null>): void {
-    this.#enqueue('reading the log', () => present(this.#retained, 'storage is open').read(range), done);
+    this.#enqueue('reading the log', () => this.#readRetained(range), done);
   }
 
   /**
@@ -164,6 +164,23 @@ export class FileStorage implements Storage {
       this.#jobs.enqueue(context, begin, done);
     } else {
       this.#clock.setTimer(0, () => done(failure(new ChaosError('closed', `${context}: the storage is closed`))));
+    }
+  }
+
+  /** The snapshot covers these entries, so damage to them need not stop the node. */
+  async #readRetained(range: LogRange): Promise<LogSlice | null> {
+    const retained = present(this.#retained, 'storage is open');
+    try {
+      return await retained.read(range);
+    } catch (error) {
+      if (errorCode(error) !== 'corrupt-log') {
+        throw error;
+      }
+      this.#events?.onCatchUpAbandoned?.(asChaosError(error, 'reading the log').message);
+      const { newestIndex } = this.#snapshots;
+      retained.advance(newestIndex, [], 0);
+      await this.#log?.dropCovered(newestIndex);
+      return null;
     }
   }
 
@@ -248,8 +265,11 @@ export class FileStorage implements Storage {
 
   async #deleteObsoleteFiles(maxRetainedBytes: number): Promise<void> {
     const retained = present(this.#retained, 'storage is open');
-    const needed = this.#events?.catchUpIndexes?.() ?? [];
+    const needed = (this.#events?.catchUpIndexes?.() ?? []).filter((index) => index >= retained.index);
     const kept = retained.advance(this.#snapshots.newestIndex, needed, maxRetainedBytes / this.#segmentBytes);
+    for (const index of needed.filter((index) => index < retained.index)) {
+      this.#events?.onCatchUpAbandoned?.(`the log after entry ${index} exceeds ${maxRetainedBytes} bytes`);
+    }
     await this.#snapshots.prune(kept);
     await this.#log?.dropCovered(retained.index);
   }

@@ -114,6 +114,6 @@ export function snapshotIndices(names: readonly string[]): number[] {
   return names.flatMap((name) => snapshotNamePattern.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => b - a);
 }
 
-function snapshotFileName(index: number): string {
+export function snapshotFileName(index: number): string {
   return `snapshot-${index}.snap`;
 }

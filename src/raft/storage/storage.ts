@@ -18,6 +18,7 @@ export interface Storage {
   saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
    * Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently.
+   * Only the first and the last chunk have the snapshot's sessions.
    */
   receiveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
@@ -66,6 +67,8 @@ export interface StorageEvents {
    * snapshots at them. The storage keeps those, unless they take too much space.
    */
   catchUpIndexes?(): readonly number[];
+  /** Reports that the storage no longer keeps the log after one of those indexes. */
+  onCatchUpAbandoned?(reason: string): void;
 }
 
 export interface RecoveredState {
