@@ -20,6 +20,8 @@ const self = 'restored';
 const address = `0.0.0.0:${peerPort + 1}`;
 /** No pause or slow disk lasts this long, so a restored node has no reason to fail a request. */
 const requestTimeoutMs = 3_600_000;
+/** A single node that has neither led nor used its disk for this many timeouts is stuck. */
+const maxIdleElectionTimeouts = 6;
 /** Disk faults end a drill, and so does a node that keeps replacing the snapshot to be copied. */
 const excusedCodes: readonly unknown[] = ['EIO', 'ENOSPC', 'hanging-disk', 'no-snapshot'];
 
@@ -50,6 +52,7 @@ export async function runRestoreDrills(raft: Raft<ChangeResult>, context: Applic
       if (errorCode(error) === 'stopped') {
         return;
       }
+      // Faults may fail the requests to the original cluster.
       if (!(error instanceof RaftError)) {
         failUnlessExcused(error as Error, context);
       }
@@ -120,10 +123,24 @@ async function restore(
   const raft = new Raft(config, ports);
   try {
     await raft.start();
+    await waitUntilLeading(raft, context);
     await raft.read(() => backup.verify(stateMachine));
     return await checkIds(raft, predecessor);
+  } catch (error) {
+    // A node that has failed names the cause, which may be a disk fault. Nothing else is excused.
+    throw error instanceof RaftError ? (error.cause ?? new Error(`a restored cluster fails: ${error.message}`)) : error;
   } finally {
     await raft.stop({ graceful: false });
+  }
+}
+
+/** Counts polls instead of time, so that a pause of the process counts only once. */
+async function waitUntilLeading(raft: Raft<ChangeResult>, { ports, settings }: ApplicationContext): Promise<void> {
+  let idleTimeouts = 0;
+  while (raft.status().role !== 'leader') {
+    assert(idleTimeouts < maxIdleElectionTimeouts, 'a restored cluster elects no leader');
+    await sleep(ports.clock, settings.timing.electionTimeoutMs[1]);
+    idleTimeouts = raft.metrics().diskWaitSeconds > 0 ? 0 : idleTimeouts + 1;
   }
 }
 
@@ -136,7 +153,7 @@ async function checkIds(raft: Raft<ChangeResult>, old: IssuedIds): Promise<Issue
 
   const payload = encodeCommand({ kind: 'message', text: 'after the restore' });
   const stamp = { session: old.session, sequence: 1, acknowledged: 0 };
-  const position = await raft.broadcast(payload, undefined, stamp).catch(() => null);
+  const position = await raft.broadcast(payload, undefined, stamp).catch((error: RaftError) => (error.code === 'session-expired' ? null : Promise.reject(error)));
   assert(position === null, `a restored cluster accepts session ${old.session}, which is newer than its backup`);
   return { session, term, logId };
 }

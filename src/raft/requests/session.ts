@@ -206,7 +206,15 @@ export class SessionMessage<Result = unknown> {
 
   /** Like `broadcast`, but also waits for the state machine's result. Each call gets the first. */
   async apply(timeoutMs: number = this.#defaultTimeoutMs): Promise<AppliedMessage<Result>> {
-    this.#applied ??= await this.#session.broadcastAndApply((remainingMs) => this.#commit(remainingMs), timeoutMs);
+    try {
+      this.#applied ??= await this.#session.broadcastAndApply((remainingMs) => this.#commit(remainingMs), timeoutMs);
+    } catch (error) {
+      // No retry would find the result, so the message must not hold up its session.
+      if (error instanceof RaftError && error.code === 'result-unknown') {
+        this.#release();
+      }
+      throw error;
+    }
     // Only now may the cluster forget the result, which this node might have needed a snapshot for.
     this.#release();
     return this.#applied;
