@@ -41,7 +41,10 @@ function proxy(address: string, target: string): (isCut: boolean) => void {
       return;
     }
     const to = connect(parseAddress(target));
-    sockets.push(from.on('error', () => to.destroy()), to.on('error', () => from.destroy()));
+    sockets.push(
+      from.on('error', () => to.destroy()),
+      to.on('error', () => from.destroy()),
+    );
     from.pipe(to).pipe(from);
   }).listen(parseAddress(address));
   onTestFinished(() => void server.close());

@@ -17,11 +17,14 @@ it('plain data survives its encoding', () => {
 });
 
 it.each([new Error('no'), { call: () => 1 }, Symbol('s')])('a session refuses the result %s at once', (result) =>
-  aloneInMemory({ sessions: { maxPendingMessages: 1 }, stateMachine: { ...recorder().machine, apply: () => result } }, async (raft) => {
-    const session = await raft.openSession();
-    await expect(session.message(bytes('m')).apply()).rejects.toMatchObject({ code: 'result-unknown', position: 1 });
-    expect(await session.broadcast(bytes('next'))).toBe(2);
-  }),
+  aloneInMemory(
+    { sessions: { maxPendingMessages: 1 }, stateMachine: { ...recorder().machine, apply: () => result } },
+    async (raft) => {
+      const session = await raft.openSession();
+      await expect(session.message(bytes('m')).apply()).rejects.toMatchObject({ code: 'result-unknown', position: 1 });
+      expect(await session.broadcast(bytes('next'))).toBe(2);
+    },
+  ),
 );
 
 it('only the results that a session remembers stay in memory and in snapshots', async () => {

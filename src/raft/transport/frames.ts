@@ -12,7 +12,7 @@ import type { AdvertisedAddress, Hello } from './roster.ts';
  * The version of the peer protocol. Any change to a frame or message requires a new version. Other
  * versions are refused.
  */
-export const protocolVersion = 4;
+export const protocolVersion = 5;
 
 /**
  * A frame exchanged between peers:
