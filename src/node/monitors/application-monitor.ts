@@ -1,7 +1,6 @@
 // Checks what the Raft library hands to the application: payloads, results, backups and the log ID.
 // leadership-monitor.ts checks what it says about leaders.
 
-import { isDeepStrictEqual } from 'node:util';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { AppliedState } from '../../raft/protocol/state.ts';
@@ -61,7 +60,7 @@ export class ApplicationMonitor {
       },
 
       onResult: ({ position, result }) => {
-        if (this.#isInSession(position) && !isDeepStrictEqual(result, this.#results.get(position))) {
+        if (this.#isInSession(position) && JSON.stringify(result) !== JSON.stringify(this.#results.get(position))) {
           report('delivered-once', `returns another result than the first for the message at position ${position}`);
         }
       },
