@@ -59,7 +59,8 @@ function proxy(address: string, target: string): (isCut: boolean) => void {
 
 it('a read that waits behind a backlog does not see the restore that follows it', async () => {
   const compaction = { snapshotEvery: 10, keptEntries: 0 };
-  const all = await configs(3, () => ({ compaction, stateMachine: new Counter() }));
+  const params = { electionTimeoutMs: [1200, 1500] } as const;
+  const all = await configs(3, () => ({ params, compaction, stateMachine: new Counter() }));
   const [listen = ''] = await freeAddresses(1);
   const setCut = proxy(Object.values(all[2]!.peers)[2]!, listen);
   const [n1] = (await started(all.slice(0, 2))) as [Raft];
@@ -74,7 +75,7 @@ it('a read that waits behind a backlog does not see the restore that follows it'
   // From its 7th to its 15th second, the read is not sent again.
   await sleep(7500);
   setCut(true);
-  await sleep(2000);
+  await sleep(3200);
   for (let round = 0; round < 10; round++) {
     await burst(10);
   }
