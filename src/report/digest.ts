@@ -190,10 +190,11 @@ export function untestedFaults(spec: RunSpec, { faults }: Results): readonly str
 }
 
 /** Suggests the default faults, or else more seeds. Neither exceeds what a system survives. */
-function nextCommand({ system, backend, scenario }: RunSpec, untestedKinds: readonly string[]): string {
+function nextCommand({ system, workload, backend, scenario }: RunSpec, untestedKinds: readonly string[]): string {
   const parts = [
     'raft-chaos run',
     system.module !== null && `--system ${shellQuote(system.module)}`,
+    workload.module !== null && `--workload ${shellQuote(workload.module)}`,
     ...system.overridden.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
     backend === 'sim' && '--backend sim',
     (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 5}`,
