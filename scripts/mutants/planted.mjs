@@ -748,11 +748,11 @@ export const mistakes = [
     to: 'match >= state.log.last',
   },
   {
-    name: 'stop-picks-slow-node',
-    what: 'a stopping leader chooses its successor by the log alone',
-    file: 'status',
-    from: 'follower.lag < best.lag',
-    to: 'follower.match > best.match',
+    name: 'acks-without-apply-lag',
+    what: 'acknowledgements do not say what is unapplied, so a stopping leader hands over to a node that cannot serve',
+    file: 'protocol/follower',
+    from: 'term, matchIndex, round, applyLag',
+    to: 'term, matchIndex, round, applyLag: null',
   },
   {
     name: 'segments-never-deleted',

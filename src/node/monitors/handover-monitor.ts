@@ -1,5 +1,5 @@
 import { busyEntries } from '../../raft/driver/batch-delay.ts';
-import type { NodeId, Request } from '../../raft/protocol/messages.ts';
+import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
@@ -13,8 +13,6 @@ export class HandoverMonitor {
   readonly #report: (problem: string) => void;
   #state: State | null = null;
   #phase: 'running' | 'stopping' | 'stopped' = 'running';
-  /** The transfers that operators are waiting for. Their targets are not the library's choice. */
-  #operatorTransfers = 0;
   /** Whether the stopping node has had a successor all along, and has not tried to hand over. */
   #owesHandover = false;
   #raft: Pick<Raft, 'status' | 'metrics'> | null = null;
@@ -25,15 +23,6 @@ export class HandoverMonitor {
     this.#report = report;
   }
 
-  /** Counts an operator's transfer until the returned function gets its outcome. */
-  trackTransfer<Outcome>(onOutcome: (outcome: Outcome) => void): (outcome: Outcome) => void {
-    this.#operatorTransfers++;
-    return (outcome) => {
-      this.#operatorTransfers--;
-      onOutcome(outcome);
-    };
-  }
-
   onStarted(raft: Pick<Raft, 'status' | 'metrics'>): void {
     this.#raft = raft;
   }
@@ -42,7 +31,7 @@ export class HandoverMonitor {
     if (this.#phase === 'running') {
       this.#phase = 'stopping';
       this.#trackConnections();
-      this.#owesHandover = this.#operatorTransfers === 0 && this.#state !== null && canHandOverAtOnce(this.#state);
+      this.#owesHandover = this.#state !== null && canHandOverAtOnce(this.#state);
     }
   }
 
@@ -67,9 +56,10 @@ export class HandoverMonitor {
     this.#trackConnections();
     this.#owesHandover = canHandOverAtOnce(after);
     for (const { request } of events.flatMap((event) => (event.type === 'request' ? event.requests : []))) {
-      if (request.type === 'transfer-leadership') {
+      // An operator's transfer lacks this flag. With it, `stalled` requires the transfer to go on.
+      if (request.type === 'transfer-leadership' && request.acceptsLag) {
         this.#owesHandover = false;
-        this.#checkSuccessor(request, before);
+        this.#checkSuccessor(request.to, before);
       }
     }
   }
@@ -84,7 +74,7 @@ export class HandoverMonitor {
     }
   }
 
-  #checkSuccessor({ to, acceptsLag }: Request & { type: 'transfer-leadership' }, state: State): void {
+  #checkSuccessor(to: NodeId, state: State): void {
     const voters = successorsOf(state).map(({ id, progress }) => ({
       id,
       applied: progress.match - (progress.applyLag?.messages ?? 0),
@@ -93,10 +83,6 @@ export class HandoverMonitor {
     const better = voters.find(({ id, applied }) => applied > chosen && !this.#disconnected.has(id));
     if (better !== undefined) {
       this.#report(`stops and hands over to ${to}, although ${better.id} is less far behind`);
-    }
-    // With this flag, the rule `stalled` requires the transfer to go ahead.
-    if (!acceptsLag) {
-      this.#report(`stops, but would leave no leader if ${to} had messages to apply`);
     }
   }
 

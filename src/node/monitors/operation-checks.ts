@@ -43,10 +43,6 @@ export function withOperationChecks(
       catchUp.stepped(step);
       handover.stepped(step);
     },
-    onCall: (route) => {
-      const onOutcome = inner.onCall(route);
-      return route === 'POST /transfer' ? handover.trackTransfer(onOutcome) : onOutcome;
-    },
     onNotice: (code) => {
       inner.onNotice(code);
       if (code === 'catch-up-abandoned') {
