@@ -59,32 +59,33 @@ function proxy(address: string, target: string): (isCut: boolean) => void {
 
 it('a read that waits behind a backlog does not see the restore that follows it', async () => {
   const compaction = { snapshotEvery: 10, keptEntries: 0 };
-  const params = { electionTimeoutMs: [1200, 1500] } as const;
+  const params = { electionTimeoutMs: [3000, 4000] } as const;
   const all = await configs(3, () => ({ params, compaction, stateMachine: new Counter() }));
   const [listen = ''] = await freeAddresses(1);
   const setCut = proxy(Object.values(all[2]!.peers)[2]!, listen);
   const [n1] = (await started(all.slice(0, 2))) as [Raft];
   await n1.read();
-  const slow = Object.assign(new Counter(), { applyMs: 5 });
+  const slow = Object.assign(new Counter(), { applyMs: 10 });
   const [n3] = (await started([{ ...all[2]!, listen, stateMachine: slow }])) as [Raft];
   await n3.read();
   const burst = (count: number) => Promise.all(Array.from({ length: count }, () => n1.broadcast(bytes('+'))));
 
-  await burst(5000);
+  await burst(2000);
   const read = n3.read((position) => ({ position, count: slow.count }), 50_000);
   // From its 7th to its 15th second, the read is not sent again.
   await sleep(7500);
   setCut(true);
-  await sleep(3200);
+  // This leader would keep its log for n3. The next one has to send a snapshot.
+  await n1.transferLeadership(n1.status().leader === 'n1' ? 'n2' : 'n1');
   for (let round = 0; round < 10; round++) {
     await burst(10);
   }
   setCut(false);
-  await eventually(() => n3.status().commitIndex > 5100);
+  await eventually(() => n3.status().commitIndex > 2100);
   slow.applyMs = 0;
 
   const { position, count } = await read;
   expect(count).toBe(position);
-  expect(count).toBeGreaterThanOrEqual(5000);
+  expect(count).toBeGreaterThanOrEqual(2000);
   expect(await n3.read(() => slow.restores)).toBeGreaterThan(0);
 }, 60_000);
