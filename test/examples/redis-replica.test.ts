@@ -18,11 +18,11 @@ class LoneRaft {
     return { position, result: this.machine.apply({ position, payload }) };
   }
 
-  async read(): Promise<number> {
+  async read<Value>(query: (position: number) => Value): Promise<Value> {
     if (this.error !== null) {
       throw this.error;
     }
-    return this.applied;
+    return query(this.applied);
   }
 
   status() {

@@ -86,7 +86,7 @@ describe('a retry in a session', () => {
 
 it('the limits of sessions are settings, and changing them does not change the past', async () => {
   const [config] = await configs(1);
-  const before = await startOne(config, { sessions: { maxSessions: 1001, maxPendingMessages: 1 } });
+  const before = await startOne(config, { sessions: { maxSessions: 20_000, maxPendingMessages: 1 } });
   const { id } = await before.openSession();
   await Promise.all(Array.from({ length: 1000 }, () => before.openSession()));
   const send = (raft: Raft, sequence: number) =>
