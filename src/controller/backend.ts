@@ -9,18 +9,27 @@ import { getNemesisKind } from '../nemesis/spec.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
-/** Chooses Docker if an engine responds, and the simulator otherwise. The fallback is logged. */
-export async function detectBackend(log: (line: string) => void): Promise<RunSpec['backend']> {
+/** Resolves to the reason why Docker cannot be used, or to null if an engine responds. */
+export async function findEngineProblem(): Promise<string | null> {
   try {
     const { connectEngine } = await import('../cluster/docker/engine.ts');
     await connectEngine();
-    return 'docker';
+    return null;
   } catch (error) {
-    log(`falling back to the simulator: ${asChaosError(error, 'Docker').message}`);
-    log('  this leaves out containers: processes, network, disks and clocks are simulated');
-    log('  `raft-chaos doctor` explains how to set up Docker; use --backend to select a backend');
-    return 'sim';
+    return asChaosError(error, 'Docker').message;
   }
+}
+
+/** Chooses Docker if an engine responds, and the simulator otherwise. The fallback is logged. */
+export async function detectBackend(log: (line: string) => void): Promise<RunSpec['backend']> {
+  const problem = await findEngineProblem();
+  if (problem === null) {
+    return 'docker';
+  }
+  log(`falling back to the simulator: ${problem}`);
+  log('  this leaves out containers: processes, network, disks and clocks are simulated');
+  log('  `raft-chaos doctor` explains how to set up Docker; use --backend to select a backend');
+  return 'sim';
 }
 
 /** Creates the cluster for a run without starting it. `log` receives progress messages. */

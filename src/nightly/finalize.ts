@@ -1,5 +1,5 @@
-// The last step of a nightly run, or of merging its shards: turns the stored batches into a verdict
-// and a report, and updates the files that outlive the nightly run.
+// Turns the stored batches of a nightly run, or of its shards, into a verdict and a report, and
+// updates the files that outlive the nightly run. Each file is replaced atomically.
 
 import { join } from 'node:path';
 import type { Context } from '../api/progress.ts';
@@ -12,7 +12,7 @@ import type { NightlyRecord } from './nightly-record.ts';
 import type { nightlyOutputOptions } from './options.ts';
 import { readPastNightlies, saveToHistory } from './past-nightlies.ts';
 import { writeNightlyReport } from './report/write-report.ts';
-import { triage } from './triage.ts';
+import { type NightlyMetadata, triage } from './triage.ts';
 
 export interface NightlyResult {
   readonly status: number;
@@ -26,11 +26,15 @@ type NightlyOutput = WithDefaults<typeof nightlyOutputOptions>;
 
 /**
  * Summarizes a nightly run, writes its report, and records its failures for later ones.
- * `isComplete` means that all its shards have finished.
+ * `isComplete` means that all its shards have finished. Until then, a later call replaces all that
+ * an earlier one has recorded.
  */
 export function finalizeNightly(
   { folder, manifest, batches }: StoredNightly,
-  { isComplete, wasInterrupted }: { readonly isComplete: boolean; readonly wasInterrupted: boolean },
+  {
+    isComplete,
+    ...ending
+  }: { readonly isComplete: boolean } & Pick<NightlyMetadata, 'wasInterrupted' | 'mayBeRunning'>,
   { nightlyDir, knownFailures }: NightlyOutput,
   { emit }: Context,
 ): NightlyResult {
@@ -38,7 +42,7 @@ export function finalizeNightly(
   const endTimesMs = batches.map(({ startedAt, seconds }) => Date.parse(startedAt) + seconds * 1000);
   const endMs = endTimesMs.reduce((a, b) => Math.max(a, b), Date.parse(manifest.startedAt));
   const endedAt = new Date(endMs).toISOString();
-  const record = triage({ ...manifest, endedAt, wasInterrupted }, manifest.tests, batches, pastNightlies);
+  const record = triage({ ...manifest, endedAt, ...ending }, manifest.tests, batches, pastNightlies);
 
   writeNightlyReport(folder, record, pastNightlies);
   saveToHistory(nightlyDir, record);
@@ -83,6 +87,7 @@ export function mergeShards(
     machines: manifests.flatMap(({ machines }) => machines),
     shard: { number: 1, count: 1 },
     missingShards: missing.map((number) => `${number}/${count}`),
+    obstacles: [...new Set(manifests.flatMap(({ obstacles = [] }) => obstacles))],
     isFinished: true,
     tests: [...testsByName.values()],
   });

@@ -30,7 +30,7 @@ export const nightlyFiles = {
   runs: 'runs',
 } as const;
 
-export interface NightlyManifest extends Omit<NightlyMetadata, 'endedAt' | 'wasInterrupted'> {
+export interface NightlyManifest extends Omit<NightlyMetadata, 'endedAt' | 'wasInterrupted' | 'mayBeRunning'> {
   readonly seed: number;
   /** The number of runs per test. Null for as many as time allows. */
   readonly runsPerTest: number | null;

@@ -32,7 +32,9 @@ export function updateKnownFailures(
   const ref: NightlyRef = { id: current.id, startedAt: current.startedAt, commit: current.commit };
   const recurring = groups.flatMap((group) => toKnownFailure(group, ref, known) ?? []);
 
+  // If this nightly run has listed a failure that it no longer has, later runs have regrouped it.
   const absent = known
+    .filter(({ firstSeen }) => firstSeen.id !== current.id)
     .filter(({ fingerprint }) => !recurring.some((failure) => failure.fingerprint === fingerprint))
     .map((failure) => {
       const valid = tests.find(({ name }) => name === failure.test)?.counts.valid ?? 0;

@@ -6,8 +6,9 @@ import { availableParallelism, totalmem } from 'node:os';
 import { type Context, loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
+import { plural } from '../base/format.ts';
 import { argsOf, optionNames, parseOptions } from '../base/options.ts';
-import { detectBackend } from '../controller/backend.ts';
+import { findEngineProblem } from '../controller/backend.ts';
 import { optionsOfCommand } from '../controller/spec/command.ts';
 import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { loadSystem } from '../controller/spec/user-module.ts';
@@ -18,7 +19,7 @@ import type { NightlyManifest } from './folder.ts';
 import { regressionTestName } from './known-failures.ts';
 import type { KnownFailure } from './nightly-record.ts';
 import { type NightlyOptions, type NightlyValues, nightlyOptions } from './options.ts';
-import { createTestCase, expandTests, type PlanContext } from './plan.ts';
+import { createTestIfAvailable, expandTests, type PlanContext } from './plan.ts';
 import type { TestCase } from './scheduler.ts';
 
 interface ManifestRequest {
@@ -36,14 +37,13 @@ export async function createManifest(request: ManifestRequest, context: Context)
   const { options, defaults, values } = request;
   const start = describeStart();
 
-  const plan: PlanContext = {
-    defaults: pickRunOptions(defaults, values),
-    overrides: pickRunOptions(options, values),
-    hasDocker: await usesContainers(values, context),
-  };
-  const retests = await regressionTests(request, plan, context);
-  const tests = [...retests, ...(await expandTests(values.tests, plan))];
-  requireRunnableTest(tests, values);
+  const { tests, obstacles } = await planTests(request, context);
+  for (const obstacle of obstacles) {
+    loggerOf(context, 'warning')(obstacle);
+  }
+  if (tests.length > 0 || isJob(values)) {
+    requireRunnableTest(tests, values);
+  }
 
   const args = argsOf(nightlyOptions, parseOptions(nightlyOptions, options));
   return {
@@ -58,8 +58,43 @@ export async function createManifest(request: ManifestRequest, context: Context)
     shard: values.shard,
     budgetMs: values.budgetMs,
     tests,
+    obstacles,
     options: { ...defaults, ...options },
   };
+}
+
+/** Lists the tests that can run here, and the reasons why others cannot. */
+async function planTests(request: ManifestRequest, context: Context) {
+  const { options, defaults, values } = request;
+  const obstacles = new Set<string>();
+  const plan: PlanContext = {
+    defaults: pickRunOptions(defaults, values),
+    overrides: pickRunOptions(options, values),
+    hasDocker: await wantsContainers(values),
+    onUnavailable: ({ message }) => obstacles.add(`Some tests cannot run: ${message}.`),
+  };
+  const wanted = [...(await regressionTests(request, plan, context)), ...(await expandTests(values.tests, plan))];
+
+  const inDocker = wanted.filter((test) => needsEngine(test, values));
+  const problem = inDocker.length === 0 ? null : await engineProblemOf(values);
+  if (problem === null) {
+    return { tests: wanted, obstacles: [...obstacles] };
+  }
+
+  // Simulations cannot make the nightly run valid now, but they may still find a failure.
+  const substitutes = await expandTests(values.tests, { ...plan, hasDocker: false });
+  const possible = [...wanted, ...substitutes].filter((test) => !needsEngine(test, values));
+  const tests = [...new Map(possible.map((test) => [test.name, test])).values()];
+  const remedy = tests.length > 0 ? 'To only simulate, use --backend sim.' : 'Run `raft-chaos doctor`.';
+  return { tests, obstacles: [`${plural(inDocker.length, 'test')} cannot run: ${problem}. ${remedy}`, ...obstacles] };
+}
+
+function needsEngine({ backend, options }: TestCase, values: NightlyValues): boolean {
+  return backend === 'docker' && (options.kubernetes === undefined || isJob(values));
+}
+
+async function engineProblemOf(values: NightlyValues): Promise<string | null> {
+  return isJob(values) ? 'the pods of a Job have no Docker engine' : findEngineProblem();
 }
 
 /** Whether the runs are spread over the pods of a Kubernetes Job, which can only simulate. */
@@ -67,9 +102,8 @@ function isJob({ shards }: NightlyValues): boolean {
   return shards !== undefined;
 }
 
-async function usesContainers(values: NightlyValues, context: Context): Promise<boolean> {
+async function wantsContainers(values: NightlyValues): Promise<boolean> {
   const { definition: system } = await loadSystem(values.system);
-  // Such a system is tested even if no engine responds. The report then shows the problem.
   if (!canBeSimulated(system)) {
     return true;
   }
@@ -79,8 +113,7 @@ async function usesContainers(values: NightlyValues, context: Context): Promise<
   if (values.kubernetes !== undefined) {
     return true;
   }
-  const mayUseDocker = canRunInDocker(system) && !isKubernetesPods(system.image) && values.backend !== 'sim';
-  return mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker';
+  return canRunInDocker(system) && !isKubernetesPods(system.image) && values.backend !== 'sim';
 }
 
 function requireRunnableTest(tests: readonly TestCase[], values: NightlyValues): void {
@@ -131,8 +164,13 @@ async function regressionTests(
       if (options.kubernetes !== undefined && options.kubernetes !== values.kubernetes) {
         throw new UsageError('bad-option', `it requires --kubernetes ${options.kubernetes}`);
       }
-      const test = await createTestCase(options, plan);
-      tests.push({ ...test, name: regressionTestName(failure) });
+      const test = await createTestIfAvailable(options, plan);
+      if (test?.backend === 'docker' && (values.backend === 'sim' || isJob(values))) {
+        throw new UsageError('bad-option', 'it requires --backend docker');
+      }
+      if (test !== null) {
+        tests.push({ ...test, name: regressionTestName(failure) });
+      }
     } catch (error) {
       if (!(error instanceof UsageError)) {
         throw error;

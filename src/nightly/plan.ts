@@ -6,7 +6,7 @@
 // Every test is validated here, so that a bad option stops the nightly run before its first run.
 
 import { loadRequest, possibleBackends } from '../api/run.ts';
-import { UsageError } from '../base/errors.ts';
+import { ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
@@ -36,6 +36,8 @@ export interface PlanContext {
   readonly overrides: RunOptions;
   /** Whether tests can run in containers. */
   readonly hasDocker: boolean;
+  /** Called for each test that is left out because this machine lacks something it needs. */
+  readonly onUnavailable: (reason: ChaosError) => void;
 }
 
 type Backend = TestCase['backend'];
@@ -56,8 +58,10 @@ export async function expandTests(
   const testsByName = new Map<string, TestCase>();
   for (const combination of planned.flatMap(expandMatrix)) {
     const options = mergeOptions([context.defaults, combination, context.overrides]);
-    const test = await createTestCase(options, context);
-    testsByName.set(test.name, test);
+    const test = await createTestIfAvailable(options, context);
+    if (test !== null) {
+      testsByName.set(test.name, test);
+    }
   }
   return [...testsByName.values()];
 }
@@ -112,6 +116,19 @@ function mergeOptions(layers: readonly RunOptions[]): RunOptions {
     Object.assign(systemOptions, parseOption('--option', systemOptionsType, option));
   }
   return Object.keys(systemOptions).length === 0 ? merged : { ...merged, option: systemOptions };
+}
+
+/** Like `createTestCase`, but returns null if a need of the test, such as PostgreSQL, is unmet. */
+export async function createTestIfAvailable(options: RunOptions, context: PlanContext): Promise<TestCase | null> {
+  try {
+    return await createTestCase(options, context);
+  } catch (error) {
+    if (error instanceof UsageError || !(error instanceof ChaosError)) {
+      throw error;
+    }
+    context.onUnavailable(error);
+    return null;
+  }
 }
 
 /** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */

@@ -3,7 +3,8 @@
 // 1. It plans its tests (manifest.ts, plan.ts), and creates or reopens its folder (folder.ts).
 // 2. It executes batches: runs of one test that share a process (scheduler.ts, execute.ts).
 // 3. After each batch, it shrinks new failures (investigate.ts), and stores the batch's record.
-// 4. It groups the failures (triage.ts), and writes its report (finalize.ts, report/).
+// 4. It groups the failures (triage.ts), and writes its report (finalize.ts, report/). It also does
+//    so at the start and after each batch, so that even SIGKILL leaves a report.
 //
 // The stored manifest and batch records are its whole state. So it can be resumed after a crash, or
 // be split into shards that run on several machines and are merged.
@@ -72,7 +73,13 @@ export async function runNightly(
       log('no nightly run to resume, starting a new one');
     }
 
-    const batches = await executeBatches(nightly, values.parallel ?? null, context);
+    const checkpoint = (batches: readonly BatchRecord[]): void => {
+      const unfinishedState = { isComplete: false, wasInterrupted: true, mayBeRunning: true };
+      finalizeNightly({ ...nightly, batches }, unfinishedState, values, context);
+    };
+    checkpoint(nightly.batches);
+
+    const batches = await executeBatches(nightly, values.parallel ?? null, context, checkpoint);
     const wasInterrupted = context.interrupt.requested;
     const isComplete = !wasInterrupted && manifest.shard.count === 1;
     const result = finalizeNightly({ ...nightly, batches }, { isComplete, wasInterrupted }, values, context);
@@ -109,12 +116,13 @@ function requireSameOptions({ folder, manifest }: StoredNightly, options: Nightl
 
 /**
  * Executes the remaining runs, and resolves to all batches. If one cannot be stored, waits for the
- * runs in progress and then rejects.
+ * runs in progress and then rejects. `onStored` gets all batches so far, after each one.
  */
 export async function executeBatches(
   nightly: StoredNightly,
   parallel: number | null,
   { interrupt, emit }: NightlyContext,
+  onStored?: (batches: readonly BatchRecord[]) => void,
 ): Promise<readonly BatchRecord[]> {
   const { tests, seed, runsPerTest, shard, budgetMs } = nightly.manifest;
   const scheduler = new BatchScheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard);
@@ -145,6 +153,7 @@ export async function executeBatches(
       batches.push(batch);
       try {
         appendBatch(nightly.folder, batch);
+        onStored?.(dedupeBatches(batches));
       } catch (thrown) {
         writeError ??= thrown;
         interrupt.request();

@@ -2,7 +2,8 @@
 // verdict.
 //
 // One invalid run makes the nightly run invalid. Otherwise it is unknown if a test has no verdict,
-// or if it is incomplete: interrupted, or missing a shard or the seeds of a swarm.
+// or if it is incomplete: cut short, unable to run a planned test, or missing a shard or the seeds
+// of a swarm.
 
 import { formatCount, plural } from '../base/format.ts';
 import { quantile } from '../base/quantile.ts';
@@ -28,6 +29,10 @@ export interface NightlyMetadata
   > {
   /** Whether the nightly run, or any of its shards on other machines, was interrupted or killed. */
   readonly wasInterrupted: boolean;
+  /** Set in the reports that precede the last one. They remain only after a crash or a kill. */
+  readonly mayBeRunning?: boolean;
+  /** Why planned tests cannot run, such as a missing Docker engine, as sentences. */
+  readonly obstacles?: readonly string[] | undefined;
 }
 
 /**
@@ -60,14 +65,15 @@ export function triage(
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
   const isSwarm = testCases.some(({ swarmSize }) => swarmSize);
   const isUnknownSwarm = isSwarm && batches.every(({ unknownReason }) => unknownReason);
-  const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0 || isUnknownSwarm;
+  const gaps = [...describeGaps(metadata), ...swarmGaps];
+  const isIncomplete = gaps.length > 0 || isUnknownSwarm;
 
   const warnings = new Set(batches.flatMap(({ warnings = [] }) => warnings));
   const sentences = [
-    summary,
+    // The reason for the verdict comes first.
+    ...(valid === false ? [summary, ...gaps] : [...gaps, summary]),
     // If no test ran at all, the summary already says so.
-    ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
-    ...swarmGaps,
+    ...(tests.length > 0 && skippedTests.length > 0 ? [`${plural(skippedTests.length, 'test')} did not run.`] : []),
     ...tests.flatMap((test) => describeUnchecked(test, batches)),
     ...[...warnings].map((warning) => `Warning: ${warning}.`),
   ];
@@ -195,16 +201,15 @@ function verdictOfTests(
  * Lists everything that was planned but not done, so that an incomplete nightly run is not mistaken
  * for a complete one.
  */
-function describeGaps(
-  skippedTests: readonly string[],
-  { missingShards, wasInterrupted }: NightlyMetadata,
-): readonly string[] {
-  const gaps: string[] = [];
+function describeGaps({
+  obstacles = [],
+  missingShards,
+  wasInterrupted,
+  mayBeRunning,
+}: NightlyMetadata): readonly string[] {
+  const gaps = [...obstacles];
   if (wasInterrupted) {
-    gaps.push('The nightly run was interrupted.');
-  }
-  if (skippedTests.length > 0) {
-    gaps.push(`${plural(skippedTests.length, 'test')} did not run.`);
+    gaps.push(`The nightly run was cut short${mayBeRunning ? ', or is still running' : ''}.`);
   }
   if (missingShards.length > 0) {
     gaps.push(`Missing shards: ${formatList(missingShards)}.`);

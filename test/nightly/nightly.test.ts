@@ -358,8 +358,8 @@ describe('triage', () => {
   it('lists missing shards', () => {
     const merged = (missingShards: readonly string[]) =>
       triage({ ...metadata, missingShards }, [test('a')], [batch('a', 3, [])], []).summary;
-    expect(merged(['2/4'])).toMatch(/Missing shards: 2\/4\.$/);
-    expect(merged(['2/4', '3/4'])).toMatch(/Missing shards: 2\/4 and 3\/4\.$/);
+    expect(merged(['2/4'])).toMatch(/^Missing shards: 2\/4\./);
+    expect(merged(['2/4', '3/4'])).toMatch(/^Missing shards: 2\/4 and 3\/4\./);
     expect(triage({ ...metadata, missingShards: ['2/4'] }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
   });
 
@@ -374,8 +374,22 @@ describe('triage', () => {
     expect(updateKnownFailures(failures, nightly, { isComplete: true }).failures).toEqual(failures);
   });
 
+  it('lists a failure once if later batches of the same nightly run rename it', () => {
+    const early = batch('a', 0, [failure('a', 1, 'stale-read')]);
+    const late = batch('b', 0, [
+      failure('b', 2, 'lost', 'stale-read'),
+      failure('b', 3, 'lost'),
+      failure('b', 4, 'lost'),
+    ]);
+    const { failures } = updateKnownFailures([], nightlyWith([early]), { isComplete: false });
+    expect(updateKnownFailures(failures, nightlyWith([early, late]), { isComplete: true }).failures).toMatchObject([
+      { fingerprint: 'redis: lost' },
+    ]);
+  });
+
   it('counts a failure as fixed after enough valid runs', () => {
-    const nightly = nightlyWith([batch('a', 10, [failure('a', 1, 'lost'), failure('a', 2, 'lost')])]);
+    const batches = [batch('a', 10, [failure('a', 1, 'lost'), failure('a', 2, 'lost')])];
+    const nightly = triage({ ...metadata, id: '2' }, [test('a')], batches, []);
     const { failures } = updateKnownFailures([], nightly, { isComplete: true });
     expect(failures).toMatchObject([{ test: 'a', command: 'raft-chaos run --seed 1', cleanRuns: 0 }]);
     const needed = failures[0]?.cleanRunsNeeded ?? 0;

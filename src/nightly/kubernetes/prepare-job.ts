@@ -2,7 +2,7 @@
 // tests are planned and validated once, here, so that all pods share them.
 
 import { join } from 'node:path';
-import { type Context, loggerOf } from '../../api/progress.ts';
+import type { Context } from '../../api/progress.ts';
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../base/options.ts';
@@ -46,13 +46,20 @@ export async function prepareNightlyJob(
 
   const knownFailures = readKnownFailures(values.knownFailures);
   const manifest = await createManifest({ options, defaults, values, knownFailures }, context);
-  const skipped = manifest.tests.filter(({ backend }) => backend !== 'sim');
-  for (const { name } of skipped) {
-    loggerOf(context, 'warning')(`skipped, because it is not simulated: ${name}`);
-  }
 
-  const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests } = manifest;
-  const input = { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, options: given, shards };
+  const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, obstacles } = manifest;
+  const input = {
+    commit,
+    command,
+    seed,
+    runsPerTest,
+    missingShards,
+    budgetMs,
+    tests,
+    obstacles,
+    options: given,
+    shards,
+  };
   return { kubectl, image, values, input };
 }
 

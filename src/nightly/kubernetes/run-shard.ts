@@ -34,13 +34,13 @@ const lingerMs = 10_000;
  */
 export async function runShard(context: NightlyContext): Promise<{ status: number; lines: readonly string[] }> {
   const manifest = readManifest();
-  const tests = manifest.tests.filter(({ backend }) => backend === 'sim');
+  const { tests } = manifest;
   // Fails at once if the image lacks a module.
   for (const { options } of tests) {
     await createTestCase(options, { hasDocker: false });
   }
 
-  const nightly = createNightly(tmpdir(), { ...manifest, tests });
+  const nightly = createNightly(tmpdir(), manifest);
   const batches = await executeBatches(nightly, null, context);
   const encode = ({ isFinished }: { readonly isFinished: boolean }) =>
     encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished }, batches });

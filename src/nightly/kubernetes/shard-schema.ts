@@ -43,6 +43,7 @@ const manifest = v.object({
   seed: count,
   runsPerTest: v.nullable(count),
   missingShards: strings,
+  obstacles: v.exactOptional(strings),
   shard: v.object({ number: count, count }),
   budgetMs: duration,
   tests: v.array(test),

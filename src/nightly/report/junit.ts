@@ -9,12 +9,23 @@ import { formatRunCounts } from './format.ts';
  */
 export function renderNightlyJunit(nightly: NightlyRecord): string {
   const { id, startedAt, endedAt, commit, command, tests } = nightly;
+  const cases = tests.map((test) => toJunitCase(test, nightly));
+  // All tests that ran may have passed, although others were cut short or could not start.
+  if (nightly.valid === 'unknown') {
+    cases.unshift({
+      group: 'nightly',
+      name: 'all planned tests',
+      valid: 'unknown',
+      message: nightly.summary,
+      text: '',
+    });
+  }
   return junitDocument({
     name: `nightly ${id}`,
     startedAt,
     seconds: (Date.parse(endedAt) - Date.parse(startedAt)) / 1000,
     properties: { command, commit },
-    cases: tests.map((test) => toJunitCase(test, nightly)),
+    cases,
   });
 }
 
