@@ -92,7 +92,10 @@ const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current
   snapshot: (before, current) => (current.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
   'catch-up': (before, current) => (current.snapshotIndex ?? 0) > (before.commitIndex ?? Number.POSITIVE_INFINITY),
   start: (before, current) => (current.boot ?? 0) > (before.boot ?? 0),
-  'config-change': (before, current) => current.membersCommitted === false && before.membersCommitted !== false,
+  // A quick change begins and ends between two polls.
+  'config-change': (before, current) =>
+    before.membersCommitted !== false &&
+    (current.membersCommitted === false || current.members?.length !== before.members?.length),
   elected: (before, current) => current.isLeader && (!before.isLeader || current.term !== before.term),
   append: (before, current) => (current.lastIndex ?? 0) > (before.lastIndex ?? Number.POSITIVE_INFINITY),
   truncation: (before, current) => (current.lastIndex ?? Number.POSITIVE_INFINITY) < (before.lastIndex ?? 0),

@@ -34,7 +34,7 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
     const context = { random: seededRandom(1), nodes: cluster.nodes };
     const time = {
       beginNs: clock.nowNs(),
-      endNs: clock.nowNs() + 8e9,
+      endNs: clock.nowNs() + 12e9,
       injectsFirstFault: false,
       random: seededRandom(2),
     };

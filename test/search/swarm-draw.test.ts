@@ -86,7 +86,7 @@ it('uses small limits in most runs, but large enough for the load', () => {
   expect(small.length).toBeGreaterThan(drawn.length / 2);
   expect(small.length).toBeLessThan(drawn.length);
   for (const { system, rate, latencyUs } of small) {
-    const { maxEntriesPerMessage = 0, maxInflightMessages = 0 } = raftSettings(system.options).limits;
+    const { maxEntriesPerMessage = 512, maxInflightMessages = 16 } = raftSettings(system.options).limits;
     const roundTripS = (2 * (latencyUs?.link[1] ?? 0)) / 1e6;
     expect(maxEntriesPerMessage * maxInflightMessages).toBeGreaterThan(rate * roundTripS);
   }

@@ -116,6 +116,10 @@ export class ScriptedNode {
     const fire = present(this.#timers.get(name), `the timer ${name} is set`);
     this.#timers.delete(name);
     fire();
+    // A timer whose deadline was moved only sets itself again.
+    if (this.#timers.has(name)) {
+      this.timeout(name);
+    }
     this.#settle();
   }
 
