@@ -1,5 +1,6 @@
 import { describeServers } from '../controller/spec/servers.ts';
 import type { NemesisSpec } from '../nemesis/spec.ts';
+import { type SituationCount, situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
@@ -48,6 +49,7 @@ export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
   /** The kinds of server that the runs used, such as `db: installed`. */
   readonly servers = new Set<string>();
+  readonly situations = new Map<string, SituationCount>();
   readonly #requested: number;
   readonly #startMs = Date.now();
   /** When the last run ended. Time spent shrinking afterwards is not counted. */
@@ -86,6 +88,10 @@ export class SwarmTally {
 
     if (options.scenario !== undefined) {
       this.#scenarios.set(options.scenario, (this.#scenarios.get(options.scenario) ?? 0) + 1);
+    }
+    for (const situation of run.situations ?? []) {
+      const key = situationKey(situation);
+      this.situations.set(key, { ...situation, runs: situation.runs + (this.situations.get(key)?.runs ?? 0) });
     }
     for (const server of describeServers(options.system)) {
       this.servers.add(server);

@@ -9,6 +9,7 @@ import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
 import { readRunHistory } from '../controller/store/run-folder.ts';
 import type { SimulationPool } from '../search/pool.ts';
+import type { SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { Context } from './progress.ts';
@@ -44,6 +45,8 @@ export interface SwarmResult extends SwarmCounts {
   readonly servers: readonly string[];
   /** The rare states that the system defines. `coverage` has their counts. */
   readonly rareStates: readonly string[];
+  /** The workloads, faults, scenarios, hard cases and rare states that the runs tested. */
+  readonly situations: readonly SituationCount[];
   readonly notValid: readonly SwarmRunResult[];
   /** The results of the runs in `notValid` that were stored, failures first. */
   readonly runs: readonly RunResult[];
@@ -97,6 +100,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     warnings: tally.warnings(),
     servers: [...tally.servers],
     rareStates,
+    situations: [...tally.situations.keys()].sort().map((key) => tally.situations.get(key)!),
     notValid: tally.notValid.map((run) => resultOf(run, runs, options)),
     runs,
     shrunk,

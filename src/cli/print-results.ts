@@ -11,7 +11,8 @@ import { plural } from '../base/format.ts';
 import { abbreviate, type Validity } from '../checker/verdict.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { NightlyResult } from '../nightly/finalize.ts';
-import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
+import { formatCoverage } from '../nightly/report/coverage-section.ts';
+import { formatFailedRuns, formatRate, otherSymptoms } from '../nightly/report/format.ts';
 import { describeNotTested } from '../report/digest.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun, printScenario } from './print-run.ts';
@@ -217,6 +218,7 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
     printNotes(terminal, [
       cause === null ? ['example', sentence] : ['cause', cause],
       ['failed', `${formatFailedRuns(group)}; most often ${formatRate(rate)}`],
+      ...otherSymptoms(group).map(({ label }): Note => ['also as', label]),
     ]);
     if (runs[0] !== undefined) {
       printVerbatim(terminal, 'reproduce', runs[0].command);
@@ -226,5 +228,7 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
   for (const { code, runs, sentence } of record.inconclusive) {
     terminal.printCheck('unknown', '', `no verdict: ${plural(runs, 'run')} (${code}): ${sentence}`);
   }
+  const reached: Note[] = record.coverage.length > 0 ? [['reached', formatCoverage(record.coverage)]] : [];
+  printNotes(terminal, [...record.warnings.map((warning): Note => ['warning', warning]), ...reached]);
   printReportPath(terminal, report);
 }

@@ -8,12 +8,14 @@ import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
 import { summarizeFindings } from '../controller/failure.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
-import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './nightly-record.ts';
+import { type SituationCount, situationsOf } from '../search/swarm/situations.ts';
+import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally, TurnName } from './nightly-record.ts';
 
 /** One batch's results, stored as one line of the nightly run's `batches.jsonl`. */
 export interface BatchRecord {
   readonly test: string;
   readonly index: number;
+  readonly turn?: TurnName | undefined;
   readonly startedAt: string;
   readonly seconds: number;
   readonly valid: number;
@@ -27,6 +29,7 @@ export interface BatchRecord {
   readonly unknownReason?: string | undefined;
   /** The kinds of faults that had no effect in any of this batch's simulated runs. */
   readonly ineffectiveFaults?: readonly string[] | undefined;
+  readonly situations?: readonly SituationCount[] | undefined;
   readonly recoveryMs: readonly number[];
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Whether machine overload affected any run. */
@@ -45,6 +48,7 @@ export type BatchResult = RunJson | SwarmJson;
 export interface RunJson extends Partial<Results> {
   readonly folder?: string;
   readonly seed?: number;
+  readonly scenario?: string;
   readonly command?: string;
   readonly interrupted?: boolean;
   readonly error?: ErrorJson;
@@ -55,6 +59,7 @@ export interface SwarmJson {
   readonly completed: number;
   readonly interrupted: boolean;
   readonly unknownReason?: string | null;
+  readonly situations?: readonly SituationCount[];
   readonly notValid: readonly SwarmRunJson[];
   readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
 }
@@ -116,12 +121,14 @@ function summarizeRun(
     return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], wasOverloaded };
   }
 
+  const { scenario, faults = [], hardCases } = result;
   const recoveryMs = recoveredAfterMs(checkers);
   return {
     ...emptyOutcome,
     valid: valid ? 1 : 0,
     invalid: valid ? 0 : 1,
     runs: [run],
+    situations: situationsOf({ valid, workload: run.workload, scenario, faults, hardCases, rareStates: [] }),
     warnings: hasRestarts({ checkers }) ? [restartsWarning] : undefined,
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: stats?.duringFaults ?? {},
@@ -130,7 +137,7 @@ function summarizeRun(
 }
 
 function summarizeSwarm(
-  { completed, interrupted, notValid, unknownReason, warnings = [] }: SwarmJson,
+  { completed, interrupted, notValid, situations, unknownReason, warnings = [] }: SwarmJson,
   { name: test }: Pick<NightlyTest, 'name' | 'workload'>,
   nightlyFolder: string,
 ): Outcome {
@@ -169,6 +176,7 @@ function summarizeSwarm(
     warnings: otherWarnings.length > 0 ? otherWarnings : undefined,
     ineffectiveFaults: ineffectiveFaults.length > 0 ? ineffectiveFaults : undefined,
     unknownReason: unknownReason ?? undefined,
+    situations,
     wasInterrupted: interrupted,
   };
 }

@@ -2,11 +2,13 @@
 //
 // Docker runs and simulations take turns, and each get half of the time. Several Docker clusters
 // run in parallel. Simulated batches run one at a time, because each already uses every core.
+// They can stop at any time, so they also fill the end of the budget, where no cluster fits.
 
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import type { Interrupt } from '../base/interrupt.ts';
 import { type BatchOptions, type BatchRecord, type BatchResult, summarizeBatch } from './batch-record.ts';
 import type { Batch, BatchScheduler, TestCase } from './scheduler.ts';
+import { clusterOverheadMs } from './turns.ts';
 
 export interface NightlyExecution {
   readonly scheduler: BatchScheduler;
@@ -31,8 +33,11 @@ interface BackendState {
   readonly backend: TestCase['backend'];
   readonly limiter: AdaptiveLimiter;
   usedMs: number;
-  /** The duration of its longest batch, or 0 before one has ended. */
-  maxBatchMs: number;
+  /**
+   * For each test, the least time by which a checked batch exceeded its estimate. The first batch
+   * may also have built an image, which the later ones need not.
+   */
+  readonly excessMs: Map<TestCase, number>;
 }
 
 /**
@@ -41,14 +46,14 @@ interface BackendState {
  */
 const timeSlices = 4;
 
-/** The time that a Docker cluster is expected to need for starting and stopping. */
-const clusterOverheadMs = 15_000;
+/** The time in which a batch of simulations can start its processes and finish some runs. */
+const minSimBatchMs = 5000;
 
 /** Executes runs until time is up, no work remains, or the nightly run is interrupted. */
 export async function executeSchedule(execution: NightlyExecution): Promise<void> {
   let unfinished: readonly BackendState[] = [
-    { backend: 'docker', limiter: new AdaptiveLimiter(execution.parallel), usedMs: 0, maxBatchMs: 0 },
-    { backend: 'sim', limiter: new AdaptiveLimiter(1), usedMs: 0, maxBatchMs: 0 },
+    { backend: 'docker', limiter: new AdaptiveLimiter(execution.parallel), usedMs: 0, excessMs: new Map() },
+    { backend: 'sim', limiter: new AdaptiveLimiter(1), usedMs: 0, excessMs: new Map() },
   ];
   while (unfinished.length > 0) {
     const leastUsed = unfinished.toSorted((a, b) => a.usedMs - b.usedMs)[0]!;
@@ -64,12 +69,11 @@ async function takeTurn(execution: NightlyExecution, state: BackendState): Promi
   const { scheduler, deadlineMs, interrupt } = execution;
   const startMs = Date.now();
   const turnEndMs = startMs + (deadlineMs - startMs) / timeSlices;
-  const fits = (test: TestCase): boolean =>
-    Date.now() + Math.max(state.maxBatchMs, estimateDurationMs(test)) <= deadlineMs;
+  const fits = (batch: Batch): boolean =>
+    Date.now() + estimateDurationMs(batch) + (state.excessMs.get(batch.test) ?? 0) <= deadlineMs;
 
   const batchCount = await runConcurrently(state.limiter, () => {
-    const isTurnOver = Date.now() > turnEndMs && state.maxBatchMs > 0;
-    if (interrupt.requested || isTurnOver) {
+    if (interrupt.requested || Date.now() > turnEndMs) {
       return null;
     }
     const batch = scheduler.next(state.backend, fits);
@@ -88,7 +92,10 @@ async function runAndRecord(execution: NightlyExecution, batch: Batch, state: Ba
   }
 
   execution.scheduler.recordResult(record);
-  state.maxBatchMs = Math.max(state.maxBatchMs, record.seconds * 1000);
+  if (state.backend === 'docker' && record.valid + record.invalid > 0) {
+    const excessMs = Math.max(0, record.seconds * 1000 - estimateDurationMs(batch));
+    state.excessMs.set(batch.test, Math.min(excessMs, state.excessMs.get(batch.test) ?? excessMs));
+  }
   state.limiter.adjust(record);
 
   // Investigating counts towards the budget, but says nothing about how long the next batch takes.
@@ -101,8 +108,8 @@ async function runAndRecord(execution: NightlyExecution, batch: Batch, state: Ba
  * to start and stop. A batch of simulated runs may take longer. It then ends at the deadline, and
  * its completed runs count.
  */
-export function estimateDurationMs({ timeLimitMs }: TestCase): number {
-  return timeLimitMs + clusterOverheadMs;
+export function estimateDurationMs({ test, turn }: Pick<Batch, 'test' | 'turn'>): number {
+  return test.backend === 'sim' ? minSimBatchMs : (turn?.durationMs ?? test.timeLimitMs) + clusterOverheadMs;
 }
 
 /**
@@ -152,11 +159,23 @@ class AdaptiveLimiter {
 }
 
 async function runBatch(execution: NightlyExecution, batch: Batch): Promise<BatchRecord> {
-  const { test, index, firstSeed, runs } = batch;
+  const { test, index, firstSeed, runs, turn } = batch;
   const startedAt = new Date();
-  const options = { ...test.options, seed: firstSeed, seeds: runs, runsDir: `${execution.folder}/runs` };
+  const options = {
+    ...test.options,
+    ...(test.workload === null && turn && { workload: turn.workload }),
+    ...(turn?.isShortened && { timeLimit: turn.durationMs / 1000 }),
+    seed: firstSeed,
+    seeds: runs,
+    runsDir: `${execution.folder}/runs`,
+  };
   const result = await execution.execute(options, execution.deadlineMs - startedAt.getTime());
-  const outcome = summarizeBatch(result, test, execution.folder);
+  const outcome = summarizeBatch(
+    result,
+    { name: test.name, workload: turn?.workload ?? test.workload },
+    execution.folder,
+  );
   const seconds = (Date.now() - startedAt.getTime()) / 1000;
-  return { test: test.name, index, startedAt: startedAt.toISOString(), seconds, ...outcome };
+  const turnName = turn && { workload: turn.workload, scenario: turn.scenario };
+  return { test: test.name, index, turn: turnName, startedAt: startedAt.toISOString(), seconds, ...outcome };
 }

@@ -1,70 +1,16 @@
-// Groups the failed runs of a nightly run by their probable cause, so that a bug that fails a
-// hundred runs is reported once. Each group gets a fingerprint, such as `redis: lost`, by which
-// later nightly runs recognize it, and an estimate of how often it occurs.
+// Describes a failure: a group of failed runs with one probable cause (symptoms.ts). It gets a
+// fingerprint, such as `redis: loss`, by which later nightly runs recognize it, an example that
+// shows what the fingerprint names, and an estimate of how often it occurs.
 
 import { present } from '../base/assert.ts';
-import { isProtocolRule, nodeRules } from '../checker/protocol.ts';
+import { familyOf } from '../checker/findings.ts';
+import { isProtocolRule } from '../checker/protocol.ts';
+import type { FindingSummary } from '../controller/failure.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
 import type { FailureGroup, FailureRate, NightlyRef, NightlyTest, PastNightly, RunSummary } from './nightly-record.ts';
-import type { TestCase } from './scheduler.ts';
+import { bySymptom, levelOf, symptomsOf } from './symptoms.ts';
 
 const maxExamples = 10;
-
-interface CauseGroup {
-  readonly causes: readonly string[];
-  readonly runs: RunSummary[];
-}
-
-/**
- * Groups the failed runs by probable cause, across the workloads and faults of a system. Runs with
- * a planted bug (`--bug`) are grouped by that bug. Other runs are grouped if they share a finding,
- * even indirectly: runs with the findings {A}, {A, B} and {B} form one group.
- */
-export function groupByCause(
-  allRuns: readonly RunSummary[],
-  testCases: readonly TestCase[],
-): readonly (readonly RunSummary[])[] {
-  const groups: CauseGroup[] = [];
-  for (const run of allRuns.filter(({ valid }) => valid === false)) {
-    const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
-    const kinds = bug === null ? rootCauseKinds(run) : [bug];
-    const causes = kinds.map((kind) => JSON.stringify([system, bug, kind]));
-
-    // Replace all groups that share a cause with this run by their union.
-    const overlapping = groups.filter((group) => causes.some((cause) => group.causes.includes(cause)));
-    for (const group of overlapping) {
-      groups.splice(groups.indexOf(group), 1);
-    }
-    const union = mergeGroups(overlapping);
-    union.runs.push(run);
-    groups.push({ causes: [...new Set([...union.causes, ...causes])], runs: union.runs });
-  }
-  return groups.map(({ runs }) => runs);
-}
-
-function mergeGroups(groups: readonly CauseGroup[]): CauseGroup {
-  // A single group is reused, because copying it for each run would take quadratic time.
-  if (groups.length === 1) {
-    return groups[0]!;
-  }
-  return { causes: groups.flatMap(({ causes }) => causes), runs: groups.flatMap(({ runs }) => runs) };
-}
-
-/**
- * The names that identify why a run failed. Violations of Raft's invariants explain all findings,
- * and one inside a node also explains later violations. A lack of progress is a symptom of many
- * bugs, so it counts only if there is nothing else.
- */
-function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] {
-  const rules = anomalies.map(({ kind }) => kind).filter(isProtocolRule);
-  const nodeRule = rules.find((rule) => (nodeRules as readonly string[]).includes(rule));
-  if (rules.length > 0) {
-    return nodeRule === undefined ? rules : [nodeRule];
-  }
-  const names = findings.map(({ name }) => name);
-  const causes = names.filter((name) => name !== 'liveness');
-  return causes.length > 0 ? causes : names;
-}
 
 /**
  * How well a run shows its failure: 0 if it was shrunk, 1 if its cause is known, 2 if it only has a
@@ -94,8 +40,8 @@ export function toFailureGroup(runs: readonly RunSummary[], context: GroupContex
   const testNames = [...new Set(runs.map(({ test }) => test))];
   const affected = context.tests.filter(({ name }) => testNames.includes(name));
   const { system = '', bug = null } = affected[0] ?? {};
-  const causes = bug === null ? byFrequency(runs.flatMap(rootCauseKinds)) : [bug];
-  const fingerprint = chooseFingerprint(system, causes, context.pastRuns);
+  const name = bug ?? chooseSymptom(system, runs, context.pastRuns);
+  const fingerprint = `${system}: ${name}`;
 
   // Repeating a seed that is known to fail says nothing about the rate.
   const randomized = affected.filter(({ name }) => !context.regressionTests.has(name));
@@ -103,14 +49,24 @@ export function toFailureGroup(runs: readonly RunSummary[], context: GroupContex
 
   // Of equally good examples, those from the test with the highest rate come first.
   const testRank = ({ test }: RunSummary): number => (test === rate.test ? 0 : 1);
-  const examples = runs.toSorted((a, b) => exampleRank(a) - exampleRank(b) || testRank(a) - testRank(b));
-  const { findings, anomalies, summary, cause = null } = present(examples[0], 'a failure has no runs');
+  const symptomRank = (run: RunSummary): number => (symptomsOf(run)[0] === name ? 0 : 1);
+  const matchRank = (run: RunSummary): number => (symptomsOf(run).includes(name) ? symptomRank(run) : 2);
+  const examples = runs.toSorted(
+    (a, b) => matchRank(a) - matchRank(b) || exampleRank(a) - exampleRank(b) || testRank(a) - testRank(b),
+  );
+  const example = present(examples[0], 'a failure has no runs');
+  const { findings, anomalies, summary, cause = null } = example;
+  const anomaly = anomalies.find(({ kind }) => kind === name || familyOf(kind) === name) ?? anomalies[0];
 
-  const headline = findings[0]?.title ?? summary;
-  const bugNote = bug === null ? '' : ` (planted bug ${bug})`;
+  const symptoms = bySymptom(examples)
+    .toSorted(([, a], [, b]) => Number(b[0] === example) - Number(a[0] === example))
+    .map(([symptom, alike]) => ({ name: symptom, failedRuns: alike.length, command: alike[0]!.command }));
+  const headline =
+    bug === null ? describeSymptom(name, example) : `${findings[0]?.title ?? summary} (planted bug ${bug})`;
   return {
     fingerprint,
-    title: `${system}: ${headline}${bugNote}`,
+    title: `${system}: ${headline}`,
+    symptoms,
     cause,
     failedRuns: runs.length,
     system,
@@ -118,22 +74,42 @@ export function toFailureGroup(runs: readonly RunSummary[], context: GroupContex
     kinds: byFrequency(runs.flatMap((run) => run.anomalies.map(({ kind }) => kind))),
     rate,
     tests: testNames,
-    kind: anomalies[0]?.kind ?? '',
-    sentence: anomalies[0]?.sentence ?? '',
+    kind: anomaly?.kind ?? '',
+    sentence: anomaly?.sentence ?? '',
     ...findOnset(fingerprint, context),
     runs: examples.slice(0, maxExamples),
   };
 }
 
 /**
- * One bug may show different causes from run to run. A fingerprint that an earlier nightly run has
- * used is preferred, so that the failure is not reported as new.
+ * Names a failure after its most frequent symptom. One that an earlier nightly run has used is
+ * preferred, so that the failure is not reported as new. But it must be as close to the cause, or
+ * belong to the last nightly run: many bugs have the same consequences.
  */
-function chooseFingerprint(system: string, causes: readonly string[], pastRuns: readonly PastNightly[]): string {
-  const candidates = causes.map((cause) => `${system}: ${cause}`);
-  const pastGroups = pastRuns.flatMap(({ groups }) => groups);
-  const known = pastGroups.findLast(({ fingerprint }) => candidates.includes(fingerprint));
-  return known?.fingerprint ?? candidates[0] ?? `${system}: `;
+function chooseSymptom(system: string, runs: readonly RunSummary[], pastRuns: readonly PastNightly[]): string {
+  const [mostFrequent, [typical]] = present(bySymptom(runs)[0], 'a failure has no runs');
+  const findUsed = (candidates: readonly RunSummary[], nightlies: readonly PastNightly[]): string | undefined => {
+    const names = [...new Set(candidates.flatMap(symptomsOf))];
+    const fingerprints = nightlies.flatMap(({ groups }) => groups.map(({ fingerprint }) => fingerprint));
+    return fingerprints.flatMap((fingerprint) => names.filter((name) => fingerprint === `${system}: ${name}`)).at(-1);
+  };
+  const direct = runs.filter((run) => levelOf(run) <= levelOf(typical!));
+  return findUsed(runs, pastRuns.slice(-1)) ?? findUsed(direct, pastRuns) ?? mostFrequent;
+}
+
+/** The first finding of a run that its clients or operators would notice as harm. */
+export function visibleFinding({ findings }: RunSummary): FindingSummary | undefined {
+  return findings.find(({ name }) => name !== 'protocol' && name !== 'liveness');
+}
+
+/** Says what broke in a run, including the name of the symptom. */
+function describeSymptom(name: string, run: RunSummary): string {
+  if (!isProtocolRule(name)) {
+    return `${run.findings.find((finding) => finding.name === name)?.title ?? run.summary} (${name})`;
+  }
+  const violation = `Raft invariant ${name} was violated`;
+  const consequence = visibleFinding(run);
+  return consequence === undefined ? violation : `${violation}: ${consequence.title}`;
 }
 
 /** Finds the first nightly run with a failure, and the one before it. */

@@ -6,9 +6,10 @@ import { readEmbeddedRun } from '../controller/store/report-data.ts';
 import { modulesOf, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
 import { callInSubprocess } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
-import { groupByCause } from './failure-groups.ts';
+import { visibleFinding } from './failure-groups.ts';
 import type { StoredNightly } from './folder.ts';
 import type { RunSummary } from './nightly-record.ts';
+import { bySymptom, groupByCause } from './symptoms.ts';
 
 interface Investigation {
   readonly nightly: StoredNightly;
@@ -36,8 +37,11 @@ export async function investigate(batch: BatchRecord, investigation: Investigati
   // Grouping with the earlier runs shows which failures have been shrunk already.
   const allRuns = [...investigation.earlier.flatMap((earlier) => earlier.runs), ...runs];
   for (const group of groupByCause(allRuns, manifest.tests)) {
-    const run = runs.find((candidate) => candidate.folder !== null && group.includes(candidate));
-    const wasTried = group.some(({ shrunk }) => shrunk !== undefined);
+    // The most frequent symptom names the failure, so its example must have that one.
+    const [, typical] = bySymptom(group)[0]!;
+    const stored = runs.filter((candidate) => candidate.folder !== null && typical.includes(candidate));
+    const run = stored.find(visibleFinding) ?? stored[0];
+    const wasTried = typical.some(({ shrunk }) => shrunk !== undefined);
     if (run === undefined || wasTried) {
       continue;
     }

@@ -33,10 +33,15 @@ export function updateKnownFailures(
   const recurring = groups.flatMap((group) => toKnownFailure(group, ref, known) ?? []);
 
   // If this nightly run has listed a failure that it no longer has, later runs have regrouped it.
+  const symptoms = groups.flatMap((group) => group.symptoms.map(({ name }) => `${group.system}: ${name}`));
   const absent = known
     .filter(({ firstSeen }) => firstSeen.id !== current.id)
     .filter(({ fingerprint }) => !recurring.some((failure) => failure.fingerprint === fingerprint))
     .map((failure) => {
+      // A failure that now counts as a symptom of another one is not fixed.
+      if (symptoms.includes(failure.fingerprint)) {
+        return { ...failure, cleanRuns: 0 };
+      }
       const valid = tests.find(({ name }) => name === failure.test)?.counts.valid ?? 0;
       return { ...failure, cleanRuns: failure.cleanRuns + (isComplete ? valid : 0) };
     });

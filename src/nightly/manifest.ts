@@ -19,6 +19,7 @@ import type { NightlyManifest } from './folder.ts';
 import { regressionTestName } from './known-failures.ts';
 import type { KnownFailure } from './nightly-record.ts';
 import { type NightlyOptions, type NightlyValues, nightlyOptions } from './options.ts';
+import { readPastNightlies } from './past-nightlies.ts';
 import { createTestIfAvailable, expandTests, type PlanContext } from './plan.ts';
 import type { TestCase } from './scheduler.ts';
 
@@ -70,6 +71,7 @@ async function planTests(request: ManifestRequest, context: Context) {
   const plan: PlanContext = {
     defaults: pickRunOptions(defaults, values),
     overrides: pickRunOptions(options, values),
+    pastRuns: readPastNightlies(values.nightlyDir),
     hasDocker: await wantsContainers(values),
     onUnavailable: ({ message }) => obstacles.add(`Some tests cannot run: ${message}.`),
   };
@@ -123,10 +125,10 @@ function requireRunnableTest(tests: readonly TestCase[], values: NightlyValues):
     throw new UsageError('bad-option', '--shards requires a simulated test', { remedy });
   }
 
-  const minMs = Math.min(...tests.map(estimateDurationMs));
+  const minMs = Math.min(...tests.map((test) => estimateDurationMs({ test })));
   if (values.budgetMs < minMs) {
     throw new UsageError('bad-option', `--budget ${values.budgetMs / 1000} is too short for a single run`, {
-      remedy: `The shortest test needs ${Math.ceil(minMs / 1000)} s. Raise the budget, or lower --time-limit.`,
+      remedy: `The shortest test needs ${Math.ceil(minMs / 1000)} s. Raise the budget, or in containers lower --time-limit.`,
     });
   }
 }

@@ -3,6 +3,7 @@
 
 import type { Validity } from '../checker/verdict.ts';
 import type { FindingSummary } from '../controller/failure.ts';
+import type { Situation } from '../search/swarm/situations.ts';
 
 /**
  * A nightly run's results, stored as `nightly.json`. The schema is `docs/nightly.schema.json`. The
@@ -18,8 +19,10 @@ export interface NightlyRecord {
   readonly endedAt: string;
   /** The verdict: false if any run was invalid, and unknown if any test has no checked runs. */
   readonly valid: Validity;
-  /** A short prose summary of the result. */
+  /** The headline: what broke, that all runs passed, or why there is no verdict. */
   readonly summary: string;
+  /** Caveats that do not change the verdict, such as a fault that never took effect. */
+  readonly warnings: readonly string[];
   /** The repository commit that the nightly run ran on. Null outside a repository. */
   readonly commit: string | null;
   readonly versions: Readonly<Record<string, string>>;
@@ -42,6 +45,30 @@ export interface NightlyRecord {
   readonly groups: readonly FailureGroup[];
   /** Runs that had no verdict, grouped by reason. */
   readonly inconclusive: readonly InconclusiveReason[];
+  /** The situations that were planned or reached. */
+  readonly coverage: readonly CoverageEntry[];
+}
+
+/** How many runs with a verdict reached a situation. A fault counts only if it took effect. */
+export interface CoverageEntry extends Situation {
+  /** The number of runs in containers. */
+  readonly docker: number;
+  /** The number of simulated runs. */
+  readonly sim: number;
+  /** Whether any of the last seven nightly runs reached it, including this one. */
+  readonly reachedRecently: boolean;
+}
+
+/** The workload and scenario of a run in containers. */
+export interface TurnName {
+  readonly workload: string;
+  /** Null if the user has chosen the faults. */
+  readonly scenario: string | null;
+}
+
+export interface TurnResult extends TurnName {
+  readonly counts: RunCounts;
+  readonly reports: readonly ReportLink[];
 }
 
 /** One of a nightly run's tests: a single combination of options. */
@@ -50,15 +77,17 @@ export interface NightlyTest {
   readonly name: string;
   readonly backend: 'docker' | 'sim';
   readonly system: string;
-  /** The workload. Null if each run chooses one at random. */
+  /** The workload. Null if it differs between runs. */
   readonly workload: string | null;
-  /** The faults, in `--nemesis` format. Null if each run chooses them at random. */
+  /** The faults, in `--nemesis` format. Null if they differ between runs. */
   readonly nemesis: string | null;
   /** The number of nodes. Null if each run chooses it at random. */
   readonly nodes: number | null;
   /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
   readonly bug: string | null;
   readonly counts: RunCounts;
+  /** The results by workload and scenario, for a test in containers. */
+  readonly turns?: readonly TurnResult[];
   /**
    * For each checked run, the time from the last fault until every node served clients again, in
    * milliseconds.
@@ -107,8 +136,8 @@ export interface FailureGroup {
    */
   readonly fingerprint: string;
   /**
-   * The system and what broke in the first of `runs`, such as
-   * `redis: 196 of 2,595 acknowledged writes were lost`.
+   * The system, what broke in the first of `runs`, and the name in the fingerprint, such as
+   * `redis: 196 of 2,595 acknowledged writes were lost (loss)`.
    */
   readonly title: string;
   /** The step that caused the failure in the first of `runs`. Null if its report shows none. */
@@ -124,6 +153,11 @@ export interface FailureGroup {
   readonly kind: string;
   /** Every anomaly kind seen in these runs. */
   readonly kinds: readonly string[];
+  /**
+   * The ways in which the failure showed, beginning with that of the first of `runs`. They probably
+   * have one cause.
+   */
+  readonly symptoms: readonly Symptom[];
   /** A description of the failure, taken from the first of `runs`. */
   readonly sentence: string;
   readonly rate: FailureRate;
@@ -135,6 +169,14 @@ export interface FailureGroup {
   readonly lastGood: NightlyRef | null;
   /** Up to ten of the runs that failed, beginning with the best example. */
   readonly runs: readonly RunSummary[];
+}
+
+export interface Symptom {
+  /** The name of a violated invariant or a finding. */
+  readonly name: string;
+  readonly failedRuns: number;
+  /** The command that repeats one of those runs. */
+  readonly command: string;
 }
 
 /** A failure's rate in the test where it occurs most often. */
@@ -208,7 +250,16 @@ export interface InconclusiveReason {
 export interface PastNightly extends NightlyRef {
   readonly valid: Validity;
   readonly counts: RunCounts;
-  readonly groups: readonly { readonly fingerprint: string; readonly failed: number; readonly runs: number }[];
+  readonly groups: readonly {
+    readonly fingerprint: string;
+    readonly failed: number;
+    readonly runs: number;
+    readonly symptoms?: readonly string[];
+  }[];
+  /** The number of runs of each test, and of each of its turns. */
+  readonly runs?: Readonly<Record<string, number>>;
+  /** The situations that were reached, such as `fault: kill`. */
+  readonly reached?: readonly string[];
   /** Recovery times in milliseconds. Null if no run measured them. */
   readonly recoveryMs: { readonly median: number; readonly max: number } | null;
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;

@@ -3,6 +3,7 @@
 //
 //   { workload: ['register', 'append'], nodes: [3, 5] }   // four tests
 //
+// By default there is one test for each backend, whose runs vary the workload and the scenario.
 // Every test is validated here, so that a bad option stops the nightly run before its first run.
 
 import { loadRequest, possibleBackends } from '../api/run.ts';
@@ -10,23 +11,20 @@ import { ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
-import { nightlyFaults } from '../controller/scenarios/allowed-faults.ts';
 import { hasInlineCode } from '../controller/spec/command.ts';
-import {
-  type RunRequest,
-  resolveSpec,
-  resolveSystemOptions,
-  systemOverrides,
-  turnCountOf,
-} from '../controller/spec/resolve.ts';
-import { plainOptions, type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
+import { type RunRequest, resolveSpec } from '../controller/spec/resolve.ts';
+import { type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
-import { formatNemeses, formatNemesis } from '../nemesis/spec.ts';
+import { formatNemeses } from '../nemesis/spec.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/definition.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
+import { plannedSituations, swarmSituations } from './coverage.ts';
+import type { PastNightly } from './nightly-record.ts';
 import type { Matrix } from './options.ts';
+import { countRecentRuns } from './recent-nightlies.ts';
 import type { TestCase } from './scheduler.ts';
+import { orderTurns, scenarioSpecs } from './turns.ts';
 
 /** The inputs that all tests of a nightly run share. */
 export interface PlanContext {
@@ -38,6 +36,13 @@ export interface PlanContext {
   readonly hasDocker: boolean;
   /** Called for each test that is left out because this machine lacks something it needs. */
   readonly onUnavailable: (reason: ChaosError) => void;
+  /** Earlier nightly runs, oldest first. */
+  readonly pastRuns?: readonly PastNightly[];
+}
+
+interface TestContext extends Pick<PlanContext, 'hasDocker' | 'pastRuns'> {
+  /** The backends of the default tests. Absent if the user has listed the tests. */
+  readonly defaultBackends?: readonly Backend[] | undefined;
 }
 
 type Backend = TestCase['backend'];
@@ -52,13 +57,14 @@ export async function expandTests(
   matrices: readonly Matrix[] | undefined,
   context: PlanContext,
 ): Promise<readonly TestCase[]> {
-  const planned = matrices ?? (await defaultMatrices(context));
+  const defaultBackends = matrices === undefined ? await usableBackends(context) : undefined;
+  const planned = matrices ?? defaultBackends?.map((backend) => ({ backend })) ?? [];
 
   // Overrides can make two tests identical, and those then have the same name.
   const testsByName = new Map<string, TestCase>();
   for (const combination of planned.flatMap(expandMatrix)) {
     const options = mergeOptions([context.defaults, combination, context.overrides]);
-    const test = await createTestIfAvailable(options, context);
+    const test = await createTestIfAvailable(options, { ...context, defaultBackends });
     if (test !== null) {
       testsByName.set(test.name, test);
     }
@@ -66,31 +72,12 @@ export async function expandTests(
   return [...testsByName.values()];
 }
 
-/** The tests of a nightly run whose user has listed none. */
-async function defaultMatrices({ defaults, overrides, hasDocker }: PlanContext): Promise<readonly Matrix[]> {
+async function usableBackends({ defaults, overrides, hasDocker }: PlanContext): Promise<readonly Backend[]> {
   const shared = { ...defaults, ...overrides };
-  const request = await loadRequest(parseOptions(runOptions, shared));
-  const system = request.system.definition;
-  const chosenOptions = systemOverrides({ ...request, backend: 'docker' }).overrides;
-  const systemOptions = resolveSystemOptions(request.system, chosenOptions);
-  const onKubernetes = shared.kubernetes !== undefined;
-
-  // In Docker: each workload under the default faults, and each fault alone.
-  const workloads = request.workload ? [shared.workload] : supportedWorkloads(system).map(({ name }) => name);
-  const matrices: Matrix[] = [{ backend: 'docker', workload: workloads }];
-  const nodeCount = request.nodeCount ?? system.nodes ?? 5;
-  const faults = nightlyFaults({ system, options: systemOptions, onKubernetes, nodeCount });
-  if (faults.length > 0) {
-    matrices.push({ backend: 'docker', nemesis: faults.map(formatNemesis) });
-  }
-
-  // Then a swarm, which varies workloads and faults by itself.
-  if (!onKubernetes) {
-    matrices.push({ backend: 'sim' });
-  }
-
-  const hasSimulator = canBeSimulated(system) && shared.backend !== 'docker';
-  return matrices.filter(({ backend }) => (backend === 'docker' ? hasDocker : hasSimulator));
+  const { system } = await loadRequest(parseOptions(runOptions, shared));
+  const hasSimulator =
+    canBeSimulated(system.definition) && shared.backend !== 'docker' && shared.kubernetes === undefined;
+  return (['docker', 'sim'] as const).filter((backend) => (backend === 'docker' ? hasDocker : hasSimulator));
 }
 
 /** Returns every combination of a matrix's alternatives. */
@@ -119,7 +106,10 @@ function mergeOptions(layers: readonly RunOptions[]): RunOptions {
 }
 
 /** Like `createTestCase`, but returns null if a need of the test, such as PostgreSQL, is unmet. */
-export async function createTestIfAvailable(options: RunOptions, context: PlanContext): Promise<TestCase | null> {
+export async function createTestIfAvailable(
+  options: RunOptions,
+  context: PlanContext & TestContext,
+): Promise<TestCase | null> {
   try {
     return await createTestCase(options, context);
   } catch (error) {
@@ -134,7 +124,7 @@ export async function createTestIfAvailable(options: RunOptions, context: PlanCo
 /** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */
 export async function createTestCase(
   options: RunOptions,
-  { hasDocker }: Pick<PlanContext, 'hasDocker'>,
+  { hasDocker, pastRuns = [], defaultBackends }: TestContext,
 ): Promise<TestCase> {
   const values = parseOptions(runOptions, options);
   const loaded = await loadRequest(values);
@@ -152,14 +142,50 @@ export async function createTestCase(
     throw new UsageError('bad-test', 'nightly runs do not support inline definitions', { remedy });
   }
 
-  const labels = labelTest(request, seed, example);
-  return {
+  const mayVary = isSwarm(backend, seed) || defaultBackends !== undefined;
+  const workloads = mayVary ? openWorkloads(request, example) : [example.workload.name];
+  const labels = {
+    ...labelTest(request, seed, example),
+    workload: workloads.length > 1 ? null : example.workload.name,
+  };
+  const name = nameTest(labels, options);
+  const test = {
     ...labels,
     seed,
-    name: nameTest(labels, options),
+    name,
     options: { ...options, backend },
-    timeLimitMs: plannedDurationMs(request, seed),
+    timeLimitMs: example.timeLimitMs + (example.quietTimeMs ?? 0),
+    recentRuns: countRecentRuns(pastRuns, name),
   };
+  if (seed !== undefined) {
+    return test;
+  }
+  if (backend === 'sim') {
+    return { ...test, planned: swarmSituations(request, example, workloads) };
+  }
+
+  const hasSwarm = defaultBackends?.includes('sim') ?? false;
+  const turns = orderTurns({
+    request,
+    workloads,
+    hasSwarm,
+    recentRuns: (turn) => countRecentRuns(pastRuns, name, turn),
+  });
+  const timeLimitMs = Math.min(...turns.cycle.map(({ durationMs }) => durationMs));
+  return { ...test, turns, timeLimitMs, planned: plannedSituations(scenarioSpecs(request), workloads) };
+}
+
+/** The workloads that a request leaves open. Throws a UsageError if one conflicts with it. */
+function openWorkloads(request: RunRequest, example: RunSpec): readonly string[] {
+  // A planted bug determines the workload that exposes it.
+  if (request.workload !== undefined || example.bug !== null) {
+    return [example.workload.name];
+  }
+  const workloads = supportedWorkloads(request.system.definition);
+  for (const definition of request.backend === 'docker' ? workloads : []) {
+    resolveSpec({ ...request, workload: { module: null, definition, options: {} } }, 1);
+  }
+  return workloads.map(({ name }) => name);
 }
 
 /** Whether each run of a test draws the options that the user has left open. */
@@ -167,37 +193,18 @@ function isSwarm(backend: Backend, fixedSeed: number | undefined): boolean {
   return backend === 'sim' && fixedSeed === undefined;
 }
 
-/** Whether the seed of each run of a test chooses its scenario, outside a swarm. */
-function variesScenario(request: RunRequest, fixedSeed: number | undefined): boolean {
-  return turnCountOf(request, 'single') > 1 && fixedSeed === undefined;
-}
-
 /** Returns the spec of one run of a test. Throws a UsageError if its options are invalid. */
 function exampleSpec(request: RunRequest, fixedSeed: number | undefined): RunSpec {
   return isSwarm(request.backend, fixedSeed) ? drawSpec(request, 0) : resolveSpec(request, fixedSeed ?? 0);
 }
 
-/** The duration of one run that the scheduler must allow for. */
-function plannedDurationMs(request: RunRequest, fixedSeed: number | undefined): number {
-  // The runs of a swarm that are longer than the default are mostly idle, and cost no more.
-  if (isSwarm(request.backend, fixedSeed)) {
-    return (request.timeLimitMs ?? plainOptions.timeLimitMs.default) + (request.quietTimeMs ?? 0);
-  }
-  const length = turnCountOf(request, 'single');
-  const specs = Array.from({ length }, (_, seed) => resolveSpec(request, fixedSeed ?? seed));
-  return Math.max(...specs.map(({ timeLimitMs, quietTimeMs = 0 }) => timeLimitMs + quietTimeMs));
-}
-
 /** Takes from `example` the settings that are the same in all runs of its test. */
-function labelTest(request: RunRequest, fixedSeed: number | undefined, example: RunSpec): TestLabels {
+function labelTest(request: RunRequest, fixedSeed: number | undefined, example: RunSpec): Omit<TestLabels, 'workload'> {
   const isDrawn = (setting: unknown): boolean => setting === undefined && isSwarm(request.backend, fixedSeed);
-  // A planted bug determines the workload that exposes it.
-  const variesWorkload = isDrawn(request.workload) && example.bug === null;
-  const variesFaults = isDrawn(request.nemeses) || variesScenario(request, fixedSeed);
+  const variesFaults = request.nemeses === undefined && example.scenario !== undefined && fixedSeed === undefined;
   return {
     backend: request.backend,
     system: example.system.name,
-    workload: variesWorkload ? null : example.workload.name,
     nemesis: variesFaults ? null : formatNemeses(request.nemeses ?? example.nemeses),
     nodes: isDrawn(request.nodeCount) ? null : example.nodes.length,
     bug: example.bug,

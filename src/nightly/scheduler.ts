@@ -10,14 +10,22 @@
 import { present } from '../base/assert.ts';
 import { seededRandom } from '../base/random.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
+import type { Situation } from '../search/swarm/situations.ts';
 import type { BatchRecord } from './batch-record.ts';
 import type { NightlyTest } from './nightly-record.ts';
+import { type Turn, type TurnOrder, turnAt } from './turns.ts';
 
 /** One combination of workload, faults and nodes, with the options of its runs. */
-export interface TestCase extends Omit<NightlyTest, 'counts' | 'recoveryMs' | 'duringFaults' | 'reports'> {
+export interface TestCase extends Omit<NightlyTest, 'counts' | 'turns' | 'recoveryMs' | 'duringFaults' | 'reports'> {
   readonly options: RunOptions;
-  /** How long each run applies load. */
+  /** How long a run applies load. With `turns`, that of the shortest. */
   readonly timeLimitMs: number;
+  /** The workload and scenario of each batch. Absent for swarms and known failures. */
+  readonly turns?: TurnOrder;
+  /** The situations that its runs should reach. */
+  readonly planned?: readonly Situation[];
+  /** The number of its runs in recent nightly runs. */
+  readonly recentRuns?: number;
   /**
    * The seed that triggered a known failure, if this test replays one. Such a test has only one
    * run.
@@ -37,6 +45,7 @@ export interface Batch {
   readonly index: number;
   readonly firstSeed: number;
   readonly runs: number;
+  readonly turn?: Turn;
 }
 
 export interface Shard {
@@ -87,7 +96,9 @@ export class BatchScheduler {
     this.#tests = tests;
     const isKnownFailure = ({ seed }: TestCase): boolean => seed !== undefined;
     const others = tests.filter((test) => !isKnownFailure(test));
-    this.#order = [...tests.filter(isKnownFailure), ...seededRandom(seed).fork('order of tests').shuffle(others)];
+    const shuffled = seededRandom(seed).fork('order of tests').shuffle(others);
+    const leastRunFirst = shuffled.toSorted((a, b) => (a.recentRuns ?? 0) - (b.recentRuns ?? 0));
+    this.#order = [...tests.filter(isKnownFailure), ...leastRunFirst];
     this.#progress = new Map(
       tests.map(({ name }) => [name, { started: new Set(), checked: 0, invalid: 0, inconclusiveStreak: 0 }]),
     );
@@ -98,16 +109,16 @@ export class BatchScheduler {
 
   /**
    * Picks the next batch and marks it as started. Returns null if there is nothing to do. `fits`
-   * reports whether a test can finish in the remaining time.
+   * reports whether a batch can finish in the remaining time.
    */
-  next(backend: TestCase['backend'], fits: (test: TestCase) => boolean): Batch | null {
-    const eligible = this.#order.filter(
-      (test) => test.backend === backend && fits(test) && this.#nextBatchIndex(test) !== null,
-    );
+  next(backend: TestCase['backend'], fits: (batch: Batch) => boolean): Batch | null {
+    const eligible = this.#order
+      .filter((test) => test.backend === backend)
+      .flatMap((test) => this.#nextBatches(test).find(fits) ?? []);
 
     // If some tests have failed but have too few runs to estimate their failure rate, give every
     // second batch to one of them.
-    const failing = eligible.filter((test) => this.#needsMoreSamples(test));
+    const failing = eligible.filter(({ test }) => this.#needsMoreSamples(test));
     const isTurnOfFailing = failing.length > 0 && this.#picksWhileFailing % 2 === 1;
     if (failing.length > 0) {
       this.#picksWhileFailing++;
@@ -115,13 +126,11 @@ export class BatchScheduler {
     const candidates = isTurnOfFailing ? failing : eligible;
 
     // The test that is furthest behind goes next.
-    const indexOf = (test: TestCase): number => present(this.#nextBatchIndex(test), 'the test has no runs left');
-    const [test] = candidates.toSorted((a, b) => indexOf(a) - indexOf(b));
-    if (test === undefined) {
+    const [batch] = candidates.toSorted((a, b) => a.index - b.index);
+    if (batch === undefined) {
       return null;
     }
-    const batch = this.#batchAt(test, indexOf(test));
-    this.#progressOf(test).started.add(batch.index);
+    this.#progressOf(batch.test).started.add(batch.index);
     return batch;
   }
 
@@ -147,23 +156,29 @@ export class BatchScheduler {
   }
 
   /**
-   * Returns the index of the test's next batch on this machine. Returns null if the test has had
-   * all its runs, or was abandoned because several batches in a row had no verdict.
+   * Returns the test's next batch on this machine, and those of its later turns, which may be
+   * shorter. There are none if the test has had all its runs, or was abandoned because several
+   * batches in a row had no verdict.
    */
-  #nextBatchIndex(test: TestCase): number | null {
+  #nextBatches(test: TestCase): readonly Batch[] {
     const { started, inconclusiveStreak } = this.#progressOf(test);
     if (inconclusiveStreak >= maxInconclusiveStreak) {
-      return null;
+      return [];
     }
 
     // This shard has every `count`th batch, as in the example at the top of this file.
     const { number, count } = this.#shard;
     const rotation = this.#tests.indexOf(test) % count;
+    const maxBatches = test.turns?.cycle.length ?? 1;
+    const batches: Batch[] = [];
     let index = (number - 1 - rotation + count) % count;
-    while (started.has(index)) {
+    while (batches.length < maxBatches && this.#hasBatch(test, index)) {
+      if (!started.has(index)) {
+        batches.push(this.#batchAt(test, index));
+      }
       index += count;
     }
-    return this.#hasBatch(test, index) ? index : null;
+    return batches;
   }
 
   #hasBatch(test: TestCase, index: number): boolean {
@@ -176,7 +191,7 @@ export class BatchScheduler {
   }
 
   #batchAt(test: TestCase, index: number): Batch {
-    const { swarmSize } = test;
+    const { swarmSize, turns } = test;
     if (swarmSize !== undefined) {
       // A swarm's consecutive seeds are cut into nearly equal parts. Seeds wrap around at 2^32.
       const offsetOf = (batch: number): number => Math.floor((batch * swarmSize) / batchCountFor(swarmSize));
@@ -186,6 +201,11 @@ export class BatchScheduler {
 
     const runs = batchSizeOf(test, index, this.#runsPerTest);
     const baseSeed = seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff);
+    if (turns !== undefined) {
+      const turn = turnAt(turns, index);
+      const round = Math.floor(baseSeed / turns.slotCount) + index;
+      return { test, index, runs, turn, firstSeed: round * turns.slotCount + turn.slot };
+    }
     return { test, index, runs, firstSeed: test.seed ?? (baseSeed + index * runs) % 2 ** 32 };
   }
 }

@@ -7,10 +7,12 @@
 
 import { formatCount, plural } from '../base/format.ts';
 import { quantile } from '../base/quantile.ts';
-import { formatList } from '../checker/verdict.ts';
+import { asSentence, formatList } from '../checker/verdict.ts';
+import { situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './batch-record.ts';
-import { groupByCause, refOf, toFailureGroup } from './failure-groups.ts';
+import { describeUncovered, isReached, summarizeCoverage } from './coverage.ts';
+import { refOf, toFailureGroup } from './failure-groups.ts';
 import type {
   InconclusiveReason,
   NightlyRecord,
@@ -18,8 +20,11 @@ import type {
   PastNightly,
   RunCounts,
   SuccessTally,
+  TurnResult,
 } from './nightly-record.ts';
+import { countRuns, formatTurn } from './recent-nightlies.ts';
 import type { TestCase } from './scheduler.ts';
+import { groupByCause } from './symptoms.ts';
 
 /** The properties of a nightly run that do not depend on its runs. */
 export interface NightlyMetadata
@@ -54,7 +59,7 @@ export function triage(
 
   const listedRuns = batches.flatMap(({ runs }) => runs);
   const regressionTests = new Set(testCases.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
-  const groups = groupByCause(listedRuns, testCases)
+  const groups = groupByCause(listedRuns, testCases, pastRuns)
     .map((runs) => toFailureGroup(runs, { tests, regressionTests, current: metadata, pastRuns }))
     .sort((a, b) => b.failedRuns - a.failedRuns);
   const inconclusive = groupInconclusive(batches);
@@ -65,17 +70,19 @@ export function triage(
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
   const isSwarm = testCases.some(({ swarmSize }) => swarmSize);
   const isUnknownSwarm = isSwarm && batches.every(({ unknownReason }) => unknownReason);
-  const gaps = [...describeGaps(metadata), ...swarmGaps];
-  const isIncomplete = gaps.length > 0 || isUnknownSwarm;
+  const unknownSwarm = isUnknownSwarm ? [asSentence(batches[0]?.unknownReason ?? 'the swarm did not run')] : [];
+  const gaps = [...describeGaps(metadata), ...swarmGaps, ...unknownSwarm];
+  const isIncomplete = gaps.length > 0;
 
-  const warnings = new Set(batches.flatMap(({ warnings = [] }) => warnings));
-  const sentences = [
-    // The reason for the verdict comes first.
-    ...(valid === false ? [summary, ...gaps] : [...gaps, summary]),
-    // If no test ran at all, the summary already says so.
-    ...(tests.length > 0 && skippedTests.length > 0 ? [`${plural(skippedTests.length, 'test')} did not run.`] : []),
+  // The reason for the verdict comes first.
+  const sentences = valid === false ? [summary, ...gaps] : [...gaps, summary];
+
+  const coverage = summarizeCoverage(testCases, batches, pastRuns);
+  const warnings = [
+    ...(skippedTests.length > 0 ? [`${plural(skippedTests.length, 'test')} did not run`] : []),
+    ...describeUncovered(coverage),
     ...tests.flatMap((test) => describeUnchecked(test, batches)),
-    ...[...warnings].map((warning) => `Warning: ${warning}.`),
+    ...new Set(batches.flatMap((batch) => batch.warnings ?? [])),
   ];
 
   return {
@@ -89,23 +96,21 @@ export function triage(
     command,
     valid: valid === true && isIncomplete ? 'unknown' : valid,
     summary: sentences.join(' '),
+    // If no test ran at all, the summary already says so.
+    warnings: tests.length === 0 ? [] : warnings,
     tests,
     skippedTests,
     missingShards,
     groups,
     inconclusive,
+    coverage,
   };
 }
 
 function summarizeTest(test: TestCase, allBatches: readonly BatchRecord[]): NightlyTest {
   const batches = allBatches.filter((batch) => batch.test === test.name);
   const { name, backend, system, workload, nemesis, nodes, bug } = test;
-  const sum = (select: (batch: BatchRecord) => number): number =>
-    batches.reduce((total, batch) => total + select(batch), 0);
-  const reports = batches
-    .flatMap(({ runs }) => runs)
-    .flatMap(({ seed, valid, folder }) => (folder === null ? [] : [{ seed, valid, path: `${folder}/report.html` }]));
-
+  const turns = summarizeTurns(batches);
   return {
     name,
     backend,
@@ -114,21 +119,51 @@ function summarizeTest(test: TestCase, allBatches: readonly BatchRecord[]): Nigh
     nemesis,
     nodes,
     bug,
+    ...summarizeRuns(batches),
+    ...(turns.length > 0 && { turns }),
+    recoveryMs: batches.flatMap(({ recoveryMs }) => recoveryMs),
+    duringFaults: sumTallies(batches),
+  };
+}
+
+function summarizeTurns(batches: readonly BatchRecord[]): readonly TurnResult[] {
+  const turns = new Map(batches.flatMap(({ turn }) => (turn ? [[formatTurn(turn), turn] as const] : [])));
+  return [...turns].map(([name, turn]) => {
+    const own = batches.filter((batch) => batch.turn && formatTurn(batch.turn) === name);
+    return { ...turn, ...summarizeRuns(own) };
+  });
+}
+
+function summarizeRuns(batches: readonly BatchRecord[]): Pick<NightlyTest, 'counts' | 'reports'> {
+  const sum = (select: (batch: BatchRecord) => number): number =>
+    batches.reduce((total, batch) => total + select(batch), 0);
+  const reports = batches
+    .flatMap(({ runs }) => runs)
+    .flatMap(({ seed, valid, folder }) => (folder === null ? [] : [{ seed, valid, path: `${folder}/report.html` }]));
+
+  return {
     counts: {
       valid: sum(({ valid }) => valid),
       invalid: sum(({ invalid }) => invalid),
       inconclusive: sum(({ inconclusive }) => inconclusive.reduce((total, { runs }) => total + runs, 0)),
     },
-    recoveryMs: batches.flatMap(({ recoveryMs }) => recoveryMs),
-    duringFaults: sumTallies(batches),
     reports: [...reports.filter(({ valid }) => valid !== true), ...reports.filter(({ valid }) => valid === true)],
   };
 }
 
-/** Whether a test lacks a verdict: most of its runs have none, or one of them was aborted. */
-export function isUnknownTest({ name, counts }: NightlyTest, inconclusive: readonly InconclusiveReason[]): boolean {
+/**
+ * Whether a test lacks a verdict: most of its runs have none, or several and most of one workload,
+ * or a run was aborted.
+ */
+export function isUnknownTest(
+  { name, counts, turns = [] }: NightlyTest,
+  inconclusive: readonly InconclusiveReason[],
+): boolean {
   const wasAborted = inconclusive.filter(isAbort).some(({ tests }) => tests.includes(name));
-  return wasAborted || counts.inconclusive > counts.valid + counts.invalid;
+  const hasUnknownWorkload = turns
+    .map(({ workload }) => sumCounts(turns.filter((turn) => turn.workload === workload)))
+    .some((runs) => runs.inconclusive > Math.max(1, runs.valid + runs.invalid));
+  return wasAborted || hasUnknownWorkload || counts.inconclusive > counts.valid + counts.invalid;
 }
 
 /**
@@ -178,10 +213,10 @@ function verdictOfTests(
   const checked = counts.valid + counts.invalid;
   const unknown = counts.inconclusive;
   const others = unknown === 0 ? '' : ` ${plural(unknown, 'other run has', 'other runs have')} no verdict.`;
-  if (groups.length > 0) {
-    const failed = groups.reduce((sum, { failedRuns }) => sum + failedRuns, 0);
-    const share = `${formatCount(failed)} of ${plural(checked, 'run')}`;
-    return { valid: false, summary: `${plural(groups.length, 'failure')} in ${share}.${others}` };
+  const [worst, ...rest] = groups;
+  if (worst !== undefined) {
+    const more = rest.length === 0 ? '' : `, and ${plural(rest.length, 'more failure')}`;
+    return { valid: false, summary: `${worst.title}${more}.` };
   }
 
   const unknownTests = tests.filter((test) => isUnknownTest(test, inconclusive));
@@ -194,7 +229,7 @@ function verdictOfTests(
   if (checked === 1 && inconclusive.length === 0) {
     return { valid: true, summary: 'The only run passed.' };
   }
-  return { valid: true, summary: `All ${checked} runs of ${plural(tests.length, 'test')} passed.${others}` };
+  return { valid: true, summary: `All ${plural(checked, 'run')} passed.${others}` };
 }
 
 /**
@@ -237,7 +272,7 @@ function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchReco
   if (first?.unknownReason && others.every(({ unknownReason }) => unknownReason)) {
     gaps.push(first.unknownReason);
   }
-  return gaps.map((gap) => `Warning: ${gap} (${name}).`);
+  return gaps.map((gap) => `${gap} (${name})`);
 }
 
 /** Extracts the results that later nightly runs need from this nightly run. */
@@ -252,13 +287,20 @@ export function toPastNightly(nightly: NightlyRecord): PastNightly {
     ...refOf(nightly),
     valid,
     counts,
-    groups: groups.map(({ fingerprint, failedRuns }) => ({ fingerprint, failed: failedRuns, runs })),
+    groups: groups.map(({ fingerprint, failedRuns, symptoms }) => ({
+      fingerprint,
+      failed: failedRuns,
+      runs,
+      symptoms: symptoms.map(({ name }) => name),
+    })),
+    runs: countRuns(tests),
+    reached: nightly.coverage.filter(isReached).map(situationKey),
     recoveryMs: median === null || max === undefined ? null : { median, max },
     duringFaults: sumTallies(tests),
   };
 }
 
-export function sumCounts(tests: readonly NightlyTest[]): RunCounts {
+export function sumCounts(tests: readonly Pick<NightlyTest, 'counts'>[]): RunCounts {
   const sum = (select: keyof RunCounts): number => tests.reduce((total, { counts }) => total + counts[select], 0);
   return { valid: sum('valid'), invalid: sum('invalid'), inconclusive: sum('inconclusive') };
 }

@@ -19,13 +19,13 @@ describe('a budget too short for a single run', () => {
       '--backend',
       'sim',
       '--budget',
-      '20',
+      '2',
       '--nightly-dir',
       'never',
     ]);
     expect(status).toBe(254);
-    expect(stderr).toContain('--budget 20 is too short');
-    expect(stderr).toContain('needs 45 s');
+    expect(stderr).toContain('--budget 2 is too short');
+    expect(stderr).toContain('needs 5 s');
     expect(existsSync('never')).toBe(false);
   });
 });

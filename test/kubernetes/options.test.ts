@@ -39,7 +39,14 @@ it('leaves the faults that Kubernetes lacks out of the defaults', async () => {
 
 it('gives a nightly run on Kubernetes only the faults that exist there', async () => {
   const nemesesOf = async (overrides: object) =>
-    (await expandTests(undefined, { defaults: {}, overrides, hasDocker: true })).map(({ nemesis }) => nemesis);
+    (
+      await expandTests(undefined, {
+        defaults: {},
+        overrides,
+        hasDocker: true,
+        onUnavailable: () => expect.unreachable(),
+      })
+    ).flatMap(({ planned = [] }) => planned.map(({ name }) => name));
   expect((await nemesesOf({ kubernetes: 'test/shop' })).join()).not.toMatch(/power|disk|clock/);
   expect(await nemesesOf({ kubernetes: 'test/shop', system: 'examples/kubernetes/etcd.ts' })).toContain('delete-pod');
 });

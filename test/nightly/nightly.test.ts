@@ -160,7 +160,7 @@ it('warns of what no batch of a test has checked', () => {
     const swarm = { completed: 200, interrupted: false, notValid: [], unknownReason: 'no set was checked', warnings };
     return { ...batch('a', 200, []), ...summarizeBatch(swarm, test('a'), '') };
   });
-  expect(nightlyWith(batches).summary.match(/Warning: [^.]*/g)).toMatchSnapshot();
+  expect(nightlyWith(batches).warnings).toMatchSnapshot();
 });
 
 describe('a run that failed to start', () => {
@@ -265,7 +265,7 @@ describe('triage', () => {
     const shrunk = { ...failure('b', 2, 'lost'), workload: 'set', folder: 'a', shrunk: 'b', cause: 'n1 acknowledges' };
     const { groups } = nightlyWith([batch('a', 0, [failure('a', 1, 'lost')]), batch('b', 9, [shrunk])]);
     expect(groups).toMatchObject([
-      { title: 'redis: lost in 2', cause: 'n1 acknowledges', runs: [shrunk, { seed: 1 }] },
+      { title: 'redis: lost in 2 (lost)', cause: 'n1 acknowledges', runs: [shrunk, { seed: 1 }] },
     ]);
   });
 
@@ -278,15 +278,82 @@ describe('triage', () => {
   it('separates two violated Raft invariants with the same consequences', () => {
     const runs = [
       failure('a', 1, 'commit-majority', 'nonlinearizable'),
-      failure('a', 2, 'log-matching', 'commit-majority', 'nonlinearizable'),
+      failure('a', 2, 'log-matching', 'nonlinearizable'),
       failure('a', 3, 'nonlinearizable'),
     ];
     const { groups } = nightlyWith([batch('a', 7, runs)]);
     expect(groups.map(({ fingerprint, kind, runs }) => [fingerprint, kind, runs.length])).toEqual([
-      ['redis: commit-majority', 'commit-majority', 1],
+      ['redis: commit-majority', 'commit-majority', 2],
       ['redis: log-matching', 'log-matching', 1],
-      ['redis: nonlinearizable', 'nonlinearizable', 1],
     ]);
+  });
+
+  const nightlyOf = (kinds: readonly string[][], past: readonly PastNightly[] = []): NightlyRecord =>
+    nightlyWith(
+      [
+        batch(
+          'a',
+          7,
+          kinds.map((anomalies, seed) => failure('a', seed, ...anomalies)),
+        ),
+      ],
+      past,
+    );
+
+  it('reports the symptoms of a new bug as one failure, also on the next night', () => {
+    const kinds = [['lost'], ['one-vote'], ['one-vote', 'election-safety'], ['election-safety'], ['no-recovery']];
+    const first = nightlyOf(kinds);
+    expect(first.groups).toMatchObject([{ fingerprint: 'redis: one-vote', kind: 'one-vote', failedRuns: 5 }]);
+    expect(first.summary).toMatch(/^redis: .*one-vote/);
+    expect(first.groups[0]?.symptoms).toContainEqual({
+      name: 'lost',
+      failedRuns: 1,
+      command: 'raft-chaos run --seed 0',
+    });
+    expect(nightlyOf([['lost'], ['lost'], ['one-vote']], [toPastNightly(first)]).groups).toMatchObject([
+      { fingerprint: 'redis: one-vote' },
+    ]);
+  });
+
+  it.each(['one-vote', 'lost'])('does not hide a new failure behind the known %s', (known) => {
+    const { groups } = nightlyOf([['one-vote'], ['lost']], [toPastNightly(nightlyOf([[known]]))]);
+    expect(groups.map(({ fingerprint }) => fingerprint)).toEqual(['redis: one-vote', 'redis: lost']);
+  });
+
+  it('does not count a failure as fixed while it is a symptom of another', () => {
+    const known = updateKnownFailures([], nightlyOf([['lost']]), { isComplete: true }).failures;
+    const runs = ['one-vote', 'one-vote', 'lost'].map((kind, seed) => failure('a', seed, kind));
+    expect(updateKnownFailures(known, nightlyWith([batch('a', 9000, runs)]), { isComplete: true }).fixed).toEqual([]);
+  });
+
+  it('does not let other workloads make up for one that has no verdict', () => {
+    const inconclusive = [{ code: 'no-verdict', sentence: 'No read succeeded.', remedy: null, runs: 1 }];
+    const unknown = batch('a', 0, [], { inconclusive, turn: { workload: 'set', scenario: null } });
+    const valid = batch('a', 9, [], { turn: { workload: 'bank', scenario: null } });
+    expect(nightlyWith([valid, unknown]).valid).toBe(true);
+    expect(nightlyWith([valid, unknown, unknown]).valid).toBe('unknown');
+  });
+
+  it('counts the faults that took effect, and remembers them for seven nights', () => {
+    const nightly = (effects: readonly boolean[], past: readonly PastNightly[] = []): NightlyRecord => {
+      const faults = effects.map((effective) => ({
+        nemesis: 'kill',
+        description: '',
+        startTime: 0,
+        effective,
+        evidence: [],
+        operations: [],
+      }));
+      return nightlyWith([batch('a', 1, [], summarizeBatch({ valid: true, faults }, test('a'), ''))], past);
+    };
+    const reached = nightly([true, true, false]);
+    expect(reached.coverage[0]).toMatchObject({ name: 'kill', docker: 1, sim: 0 });
+    const missed = nightly([false]);
+    expect(missed.warnings).toContain('faults that no run tested: kill');
+
+    const after = (nights: number) =>
+      nightly([false], [reached, ...Array.from({ length: nights - 1 }, () => missed)].map(toPastNightly));
+    expect([6, 7].map((nights) => after(nights).coverage[0]?.reachedRecently)).toEqual([true, false]);
   });
 
   it('takes the kinds of one family, and crashes with one error, for the same finding', () => {
@@ -321,6 +388,7 @@ describe('triage', () => {
     const { groups } = nightlyWith([batch('a', 7, [failure('a', 1, 'lost', 'stale-read')])], past);
     expect(groups[0]).toMatchObject({
       fingerprint: 'redis: stale-read',
+      title: 'redis: stale-read in 1 (stale-read)',
       firstSeen: { commit: 'c2' },
       lastGood: { commit: 'c1' },
     });
@@ -341,9 +409,10 @@ describe('triage', () => {
   });
 
   it('reports the number of tests without a run', () => {
-    const { valid, summary, skippedTests } = nightlyWith([batch('a', 1, [])]);
+    const { valid, summary, warnings, skippedTests } = nightlyWith([batch('a', 1, [])]);
     expect(valid).toBe(true);
     expect(summary).toMatchSnapshot();
+    expect(warnings).toEqual(['2 tests did not run']);
     expect(skippedTests).toEqual(['b', 'planted']);
   });
 

@@ -54,9 +54,8 @@ export function survivesFullRestart({ system }: SystemConfig, chosen: readonly N
   });
 }
 
-/** The faults that a nightly run tests one by one in Docker. */
-export function nightlyFaults(config: SystemConfig): readonly NemesisSpec[] {
-  const { system, options } = config;
+/** The faults that a system supports in both backends, if it does not list what it survives. */
+export function portableFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const adminFaults = nemesisKinds.filter(
     ({ requiredAdminAction, randomOptions }) =>
       randomOptions && requiredAdminAction && system.administration?.[requiredAdminAction],
@@ -66,9 +65,7 @@ export function nightlyFaults(config: SystemConfig): readonly NemesisSpec[] {
     ...adminFaults.map(({ name }) => name),
     ...(system.tuning?.dockerFaults?.(options) ?? []),
   ];
-  return (system.survives ?? all)
-    .map(parseNemesis)
-    .filter((spec) => fitsCluster(config, spec) && spec.name !== lateWrites.name);
+  return all.map(parseNemesis);
 }
 
 /**

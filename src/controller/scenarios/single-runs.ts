@@ -8,7 +8,7 @@ import { hasSchedule, type NemesisSpec, nemesisSpec, parseNemesis } from '../../
 import { dependenciesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
-import { allowedFaults, allows, fitsCluster, nightlyFaults, withNemesisOptions } from './allowed-faults.ts';
+import { allowedFaults, allows, fitsCluster, portableFaults, withNemesisOptions } from './allowed-faults.ts';
 import { setsPace } from './pace.ts';
 import { isReplicated, machineCountOf, type Plan, type Turn } from './scenario.ts';
 
@@ -146,7 +146,7 @@ function optionalFaults(turn: Turn): readonly NemesisSpec[] {
   // takes as long as several other faults.
   const general = turn.backend === 'sim' && tuning?.defaults !== undefined ? ['network', 'restart'] : [];
   const unsafe = tuning?.unsafeFaults?.(turn.options) ?? [];
-  return [...nightlyFaults(turn), ...general.map(parseNemesis)].filter(
+  return [...portableFaults(turn), ...general.map(parseNemesis)].filter(
     (spec) => !unsafe.includes(spec.name) && fitsCluster(turn, spec),
   );
 }

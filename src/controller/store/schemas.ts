@@ -124,7 +124,11 @@ export const pastNightlySchema = v.object({
   id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
   valid: validity,
   counts: v.object({ valid: number, invalid: number, inconclusive: number }),
-  groups: v.array(v.object({ fingerprint: v.string(), failed: number, runs: number })),
+  groups: v.array(
+    v.object({ fingerprint: v.string(), failed: number, runs: number, symptoms: v.optional(v.array(v.string())) }),
+  ),
+  runs: v.optional(v.record(v.string(), number)),
+  reached: v.optional(v.array(v.string())),
   duringFaults: v.record(v.string(), v.object({ ok: number, all: number })),
   recoveryMs: v.nullish(v.object({ median: number, max: number })),
 });

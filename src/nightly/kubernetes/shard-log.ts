@@ -12,10 +12,11 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { listFilesRecursive } from '../../base/real/folder-files.ts';
-import { exampleRank, groupByCause } from '../failure-groups.ts';
+import { exampleRank } from '../failure-groups.ts';
 import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
 import type { RunSummary } from '../nightly-record.ts';
 import type { Shard } from '../scheduler.ts';
+import { groupByCause } from '../symptoms.ts';
 import { runFilesSchema, shardSchema } from './shard-schema.ts';
 
 const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;

@@ -3,6 +3,7 @@
 
 import * as v from 'valibot';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
+import { situationKinds } from '../../search/swarm/situations.ts';
 
 const string = v.string();
 const strings = v.array(string);
@@ -19,6 +20,8 @@ const command = v.pipe(
   v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),
 );
 
+const situation = v.object({ kind: v.picklist(situationKinds), name: string });
+
 const test = v.object({
   name: string,
   backend: v.picklist(['docker', 'sim']),
@@ -30,6 +33,7 @@ const test = v.object({
   options: v.looseObject({}),
   timeLimitMs: duration,
   seed: v.exactOptional(count),
+  planned: v.exactOptional(v.array(situation)),
   swarmSize: v.exactOptional(count),
 });
 
@@ -77,6 +81,7 @@ const batch = v.object({
   warnings: v.exactOptional(strings),
   unknownReason: v.exactOptional(string),
   ineffectiveFaults: v.exactOptional(strings),
+  situations: v.exactOptional(v.array(v.object({ ...situation.entries, runs: count }))),
   recoveryMs: v.array(v.number()),
   duringFaults: v.record(string, v.object({ ok: count, all: count })),
   wasOverloaded: v.boolean(),

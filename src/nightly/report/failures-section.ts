@@ -6,7 +6,7 @@ import { copyableCommand } from '../../report/command.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { fact } from '../../report/sections/header-section.ts';
 import type { FailureGroup, NightlyRecord, PastNightly } from '../nightly-record.ts';
-import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, shortCommit } from './format.ts';
+import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, otherSymptoms, shortCommit } from './format.ts';
 
 const maxListedTests = 10;
 
@@ -45,15 +45,21 @@ function failureEntry(group: FailureGroup, id: string, context: PageContext): Ht
   const othersNote =
     others.length > 0 ? html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>` : null;
 
+  const symptoms = otherSymptoms(group);
+  const labels = symptoms.map(({ label }) => label).join(', ');
+  const symptomsNote = symptoms.length > 0 ? html`<p class="note">Probably the same bug: ${labels}</p>` : null;
+
   return html`<article class="failure" id="${id}">
 <h3>${title} <span class="rate">${formatFailedRuns(group)}</span>${newBadge}</h3>
 ${symptom}
 ${causeLine}
+${symptomsNote}
 ${reportButtons(group)}
 <details><summary>Commands, history and all reports</summary>
 ${kindNote}
 ${failureFacts(group, context)}
 ${nextCommands(group, id, context)}
+${symptoms.map((other, index) => command(`${id}-symptom-${index}`, `Reproduce ${other.label}`, other.command))}
 ${testsWithReports(group)}
 ${othersNote}</details></article>
 `;

@@ -14,6 +14,15 @@ export function formatFailedRuns({ failedRuns, tests }: FailureGroup): string {
   return `${plural(failedRuns, 'run')} in ${plural(tests.length, 'test')}`;
 }
 
+const maxOtherSymptoms = 10;
+
+/** The symptoms that a failure's example does not show, with labels such as `loss (3 runs)`. */
+export function otherSymptoms({ symptoms }: FailureGroup): readonly { label: string; command: string }[] {
+  return symptoms
+    .slice(1, 1 + maxOtherSymptoms)
+    .map(({ name, failedRuns, command }) => ({ label: `${name} (${plural(failedRuns, 'run')})`, command }));
+}
+
 /** Formats a percentage with two significant digits, so that 0.1 % does not become 0 %. */
 function percent(fraction: number): string {
   return String(Number((fraction * 100).toPrecision(2)));

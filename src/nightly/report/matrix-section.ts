@@ -14,7 +14,7 @@ const cellLegend =
 
 /**
  * Renders the test matrix, with one table per backend. A row is a system, workload and cluster
- * size, and a column is a nemesis. A table is collapsed if all of its runs were valid.
+ * size, and a column is a nemesis or a scenario. A table is collapsed if all its runs were valid.
  */
 export function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): Content {
   if (tests.length + notRun.length === 0) {
@@ -57,10 +57,11 @@ function allValid(tests: readonly NightlyTest[]): boolean {
 }
 
 function matrix(title: string, tests: readonly NightlyTest[]): Html {
-  const nemeses = [...new Set(tests.map(({ nemesis }) => nemesis))];
+  const parts = tests.flatMap(splitByTurn);
+  const nemeses = [...new Set(parts.map(({ nemesis }) => nemesis))];
   const rowKey = ({ system, bug, workload, nodes }: NightlyTest): string =>
     JSON.stringify([system, bug, workload, nodes]);
-  const rows = [...new Set(tests.map(rowKey))].map((key) => tests.filter((test) => rowKey(test) === key));
+  const rows = [...new Set(parts.map(rowKey))].map((key) => parts.filter((test) => rowKey(test) === key));
 
   const headings = nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`);
   const open = !allValid(tests) ? html` open` : null;
@@ -72,6 +73,12 @@ function matrix(title: string, tests: readonly NightlyTest[]): Html {
 <thead><tr><th scope="col">test</th>${headings}</tr></thead>
 <tbody>${body}</tbody></table></div></details>
 `;
+}
+
+function splitByTurn(test: NightlyTest): readonly NightlyTest[] {
+  return (
+    test.turns?.map(({ scenario, ...turn }) => ({ ...test, ...turn, nemesis: scenario ?? test.nemesis })) ?? [test]
+  );
 }
 
 function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[]): Content {

@@ -1,5 +1,5 @@
 // Renders `index.html`, the page of a nightly run: its verdict and failures first, then the runs
-// without a verdict, all tests, and the trends.
+// without a verdict, the warnings, the situations reached, all tests, and the trends.
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
@@ -10,6 +10,7 @@ import { dataElement } from '../../report/page-data.ts';
 import { fact, verdictBadge, verdictClass } from '../../report/sections/header-section.ts';
 import type { InconclusiveReason, NightlyRecord, PastNightly } from '../nightly-record.ts';
 import { sumCounts, toPastNightly } from '../triage.ts';
+import { coverageSection } from './coverage-section.ts';
 import { failuresSection } from './failures-section.ts';
 import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 import { matrixSection } from './matrix-section.ts';
@@ -34,6 +35,8 @@ export function renderNightlyReport(nightly: NightlyRecord, pastRuns: readonly P
     body: html`${header(nightly)}
 ${failuresSection({ nightly, nightlyRuns, folder })}
 ${inconclusiveSection(nightly)}
+${warningsSection(nightly)}
+${coverageSection(nightly, pastRuns)}
 ${matrixSection(nightly)}
 ${hasTrends && trendsSection(recentRuns)}
 ${aboutSection(nightly)}
@@ -58,6 +61,14 @@ ${fact('Runs', formatRunCounts(sumCounts(tests)))}
 ${durationFact}
 </dl>
 </header>`;
+}
+
+function warningsSection({ warnings }: NightlyRecord): Content {
+  if (warnings.length === 0) {
+    return null;
+  }
+  return html`<section id="warnings" aria-labelledby="warnings-title"><h2 id="warnings-title">Warnings</h2>
+<ul class="tests">${warnings.map((warning) => html`<li>${warning}</li>`)}</ul></section>`;
 }
 
 function aboutSection({ machines, versions, command }: NightlyRecord): Html {

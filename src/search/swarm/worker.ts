@@ -6,9 +6,10 @@ import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import { type FindingSummary, summarizeFindings } from '../../controller/failure.ts';
 import { simulateRun } from '../../controller/simulation.ts';
-import type { Definitions } from '../../controller/spec/definitions.ts';
+import { type Definitions, systemOf } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { Operation } from '../../history/operation.ts';
+import { type SituationCount, situationsOf } from './situations.ts';
 
 export interface SwarmTask {
   readonly options: RunSpec;
@@ -52,6 +53,8 @@ export interface SwarmRun {
   readonly virtualNs: number;
   readonly eventCount: number;
   readonly reachedStates: readonly string[];
+  /** Absent if the harness failed. */
+  readonly situations?: readonly SituationCount[];
   readonly operations?: readonly Operation[] | undefined;
 }
 
@@ -63,6 +66,9 @@ export default async function executeSwarmTask(
   const { operations, results, ...run } = await simulateRun(options, definitions);
   const { valid, summary, faults } = results;
   const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
+  const rareStates = (systemOf(options, definitions).observer?.rareStates ?? []).filter((name) =>
+    run.reachedStates.includes(name),
+  );
   return {
     options,
     valid,
@@ -77,5 +83,6 @@ export default async function executeSwarmTask(
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),
     findings: summarizeFindings(results),
+    situations: situationsOf({ ...results, workload: options.workload.name, scenario: options.scenario, rareStates }),
   };
 }

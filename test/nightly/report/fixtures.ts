@@ -31,7 +31,13 @@ export function passingNightly(): NightlyRecord {
     ...latestRun,
     endedAt: '2026-12-18T23:29:12.000Z',
     valid: true,
-    summary: 'All 1,570 runs of 25 tests passed.',
+    summary: 'All 1,570 runs passed.',
+    warnings: [],
+    coverage: [
+      { kind: 'fault', name: 'kill', docker: 60, sim: 700, reachedRecently: true },
+      { kind: 'hard-case', name: 'lagging-candidate', docker: 0, sim: 0, reachedRecently: true },
+      { kind: 'rare-state', name: 'split vote', docker: 0, sim: 0, reachedRecently: false },
+    ],
     versions: { 'raft-chaos': '0.1.0', node: '20.20.0' },
     machines: ['2 cores, 24 GB'],
     command: 'raft-chaos nightly --budget 30m',
@@ -63,8 +69,8 @@ export function failingNightly(): NightlyRecord {
   return {
     ...nightly,
     valid: false,
-    summary:
-      '2 failures in 1,986 runs: redis register: stale-read in 7 of 20 runs and raft broadcast: ack-early in 2 of 400 runs.',
+    summary: 'redis: 3 stale-read anomalies, and 1 more failure.',
+    warnings: ['1 test did not run'],
     tests: [overloaded, ...others, lossy, alsoLossy, planted],
     groups: [
       groupOf(
@@ -141,6 +147,8 @@ export function hostileNightly(text: string): NightlyRecord {
     ...nightly,
     id: text,
     summary: text,
+    warnings: [text],
+    coverage: nightly.coverage.map((entry) => ({ ...entry, name: text })),
     commit: text,
     versions: { [text]: text },
     machines: [text],
@@ -157,6 +165,7 @@ export function hostileNightly(text: string): NightlyRecord {
         fingerprint: text,
         title: text,
         cause: text,
+        symptoms: [1, 2].map((failedRuns) => ({ name: text, failedRuns, command: text })),
         system: text,
         bug: text,
         kind: text,
@@ -249,6 +258,11 @@ function groupOf(
     ...{ fingerprint: `${system}: ${bug ?? kind}`, system, bug, kind, kinds: [kind], sentence },
     title: `${system}: 3 ${kind} anomalies`,
     cause: 'n1 responds without a majority',
+    symptoms: [kind, 'liveness'].map((symptom, seed) => ({
+      name: symptom,
+      failedRuns: 1,
+      command: `raft-chaos run --seed ${seed}`,
+    })),
     failedRuns: tests.reduce((sum, test) => sum + test.counts.invalid, 0),
     rate: {
       ...{ test: name, failed: counts.invalid, runs, interval },

@@ -34,6 +34,8 @@ describe('a nightly run with failures', () => {
       'redis: 3 stale-read',
       'raft: 3 lost',
       'Runs without a verdict',
+      'Warnings',
+      'Not reached in the last 7 nightly runs 1 rare state: split vote',
       'All 26 tests',
       'last 31',
     ];
@@ -51,7 +53,7 @@ describe('a nightly run with failures', () => {
     expect(xml).toContain('tests="26" failures="3" errors="1"');
     expect(xml).toContain('message="redis: 3 stale-read anomalies (13 valid, 7 INVALID)"');
     const summary = renderNightlySummary(failingNightly());
-    expect(summary).toMatch(/^## ❌ INVALID: 2 failures/);
+    expect(summary).toMatch(/^## ❌ INVALID: redis: 3 stale-read/);
     expect(summary).toMatchSnapshot();
     expect(summary).toContain(`\`\`\`sh\n${failingNightly().groups[0]?.runs[0]?.command}\n\`\`\``);
   });
@@ -73,7 +75,7 @@ describe('a nightly run with only inconclusive tests', () => {
     expect(text).toContain('without a verdict 72 runs');
     expect(text).toContain('`raft-chaos doctor clean`');
     expect(renderNightlyReport(inconclusiveNightly(), [], '')).not.toContain('id="failures"');
-    expect(renderNightlyJunit(inconclusiveNightly())).toContain('tests="24" failures="0" errors="24"');
+    expect(renderNightlyJunit(inconclusiveNightly())).toContain('tests="25" failures="0" errors="25"');
     expect(renderNightlySummary(inconclusiveNightly())).toMatchSnapshot();
   });
 });

@@ -1,0 +1,102 @@
+// Counts the checked runs that reached each workload, fault, scenario, hard case and rare state.
+// A test lists the situations that it plans, so that the report can name what is missing.
+
+import { getOrCreate } from '../base/multimap.ts';
+import { allowedFaults } from '../controller/scenarios/allowed-faults.ts';
+import { rotationOf } from '../controller/scenarios/rotation.ts';
+import { type RunRequest, scenarioContext } from '../controller/spec/resolve.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { hardCases } from '../nemesis/paced/agenda.ts';
+import { nemesisKinds } from '../nemesis/spec.ts';
+import { type Situation, type SituationCount, situationKey } from '../search/swarm/situations.ts';
+import type { BatchRecord } from './batch-record.ts';
+import type { CoverageEntry, PastNightly } from './nightly-record.ts';
+import { recentNightlyCount } from './recent-nightlies.ts';
+import type { TestCase } from './scheduler.ts';
+
+/** The situations that runs with these specs and workloads should reach. */
+export function plannedSituations(specs: readonly RunSpec[], workloads: readonly string[]): readonly Situation[] {
+  // A spec names a user-defined nemesis by its module, which is not the name of its faults.
+  const faults = nemesisKinds.filter((kind) =>
+    specs.some(({ nemeses }) => nemeses.some(({ name }) => name === kind.name)),
+  );
+  return [
+    ...workloads.map((name): Situation => ({ kind: 'workload', name })),
+    ...faults.map(({ name }): Situation => ({ kind: 'fault', name })),
+    ...specs.flatMap(({ scenario: name }): Situation[] => (name === undefined ? [] : [{ kind: 'scenario', name }])),
+  ];
+}
+
+/** The situations that a swarm should reach. `example` is one of its runs. */
+export function swarmSituations(
+  request: RunRequest,
+  example: RunSpec,
+  workloads: readonly string[],
+): readonly Situation[] {
+  const context = scenarioContext(request, 'swarm');
+  const drawable = allowedFaults(context).filter(({ name }) =>
+    nemesisKinds.some((kind) => kind.name === name && kind.randomOptions !== undefined),
+  );
+  const scenarios = [...new Set(rotationOf(context))].map(({ name }) => ({
+    ...example,
+    scenario: name,
+    nemeses: drawable,
+  }));
+  return [
+    ...plannedSituations(example.scenario === undefined ? [example] : scenarios, workloads),
+    ...(context.system.observer?.rareStates ?? []).map((name): Situation => ({ kind: 'rare-state', name })),
+  ];
+}
+
+/** The earlier nightly runs that, together with this one, count as recent for coverage. */
+export function coverageWindow(pastRuns: readonly PastNightly[]): readonly PastNightly[] {
+  return pastRuns.slice(1 - recentNightlyCount).filter(({ reached }) => reached !== undefined);
+}
+
+export function summarizeCoverage(
+  tests: readonly TestCase[],
+  batches: readonly BatchRecord[],
+  pastRuns: readonly PastNightly[],
+): readonly CoverageEntry[] {
+  const entries = new Map<string, Situation & Record<TestCase['backend'], number>>();
+  const entryOf = ({ kind, name }: Situation) =>
+    getOrCreate(entries, situationKey({ kind, name }), () => ({ kind, name, docker: 0, sim: 0 }));
+
+  for (const { name, backend, planned = [] } of tests) {
+    const counts = batches.filter(({ test }) => test === name).flatMap(({ situations = [] }) => situations);
+    for (const situation of [...planned, ...playableCases(counts)]) {
+      entryOf(situation);
+    }
+    for (const count of counts) {
+      entryOf(count)[backend] += count.runs;
+    }
+  }
+
+  const earlier = new Set(coverageWindow(pastRuns).flatMap(({ reached = [] }) => reached));
+  return [...entries]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, entry]) => ({ ...entry, reachedRecently: isReached(entry) || earlier.has(key) }));
+}
+
+/** A test that plays any hard case should reach all that its faults allow. */
+function playableCases(counts: readonly SituationCount[]): readonly Situation[] {
+  if (!counts.some(({ kind }) => kind === 'hard-case')) {
+    return [];
+  }
+  const faults = new Set(counts.filter(({ kind }) => kind === 'fault').map(({ name }) => name));
+  return hardCases
+    .filter(({ nemeses }) => nemeses.some((name) => faults.has(name)))
+    .map(({ name }) => ({ kind: 'hard-case', name }));
+}
+
+export function isReached({ docker, sim }: Pick<CoverageEntry, 'docker' | 'sim'>): boolean {
+  return docker + sim > 0;
+}
+
+/** Warns of the workloads and faults that no run has tested. The other situations take luck. */
+export function describeUncovered(coverage: readonly CoverageEntry[]): readonly string[] {
+  return ['workload', 'fault'].flatMap((kind) => {
+    const names = coverage.filter((entry) => entry.kind === kind && !isReached(entry)).map(({ name }) => name);
+    return names.length === 0 ? [] : [`${kind}s that no run tested: ${names.join(', ')}`];
+  });
+}

@@ -1,0 +1,43 @@
+import type { Results } from '../../checker/verdict.ts';
+
+export const situationKinds = ['workload', 'fault', 'scenario', 'hard-case', 'rare-state'] as const;
+
+/** Something that a run can test. */
+export interface Situation {
+  readonly kind: (typeof situationKinds)[number];
+  readonly name: string;
+}
+
+export interface SituationCount extends Situation {
+  /** The number of runs that reached it and have a verdict. Zero if runs only tried to. */
+  readonly runs: number;
+}
+
+interface RunFacts extends Pick<Results, 'valid' | 'faults' | 'hardCases'> {
+  readonly workload: string;
+  readonly scenario: string | undefined;
+  readonly rareStates: readonly string[];
+}
+
+/** Lists each situation of one run once. A fault is reached only if it took effect. */
+export function situationsOf(run: RunFacts): readonly SituationCount[] {
+  const { valid, workload, scenario, faults, hardCases = [], rareStates } = run;
+  const count = (kind: Situation['kind'], name: string, isReached = true): SituationCount => {
+    return { kind, name, runs: isReached && valid !== 'unknown' ? 1 : 0 };
+  };
+  const attempts = [
+    count('workload', workload),
+    ...(scenario === undefined ? [] : [count('scenario', scenario)]),
+    ...faults.map(({ nemesis, effective }) => count('fault', nemesis, effective)),
+    ...hardCases.map(({ name, reached }) => count('hard-case', name, reached)),
+    ...rareStates.map((name) => count('rare-state', name)),
+  ];
+  // A map keeps the last entry for each key.
+  attempts.sort((a, b) => a.runs - b.runs);
+  return [...new Map(attempts.map((attempt) => [situationKey(attempt), attempt])).values()];
+}
+
+/** For example, `fault: kill`. */
+export function situationKey({ kind, name }: Situation): string {
+  return `${kind}: ${name}`;
+}

@@ -1,0 +1,83 @@
+import { describe, expect, it } from 'vitest';
+import { loadRequest } from '../../src/api/run.ts';
+import { parseOptions } from '../../src/base/options.ts';
+import { resolveSpec } from '../../src/controller/spec/resolve.ts';
+import { type RunOptions, runOptions } from '../../src/controller/spec/run-options.ts';
+import { estimateDurationMs } from '../../src/nightly/execute.ts';
+import type { PastNightly } from '../../src/nightly/nightly-record.ts';
+import { expandTests } from '../../src/nightly/plan.ts';
+import { type Batch, BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
+import { toPastNightly } from '../../src/nightly/triage.ts';
+import { passingNightly } from './report/fixtures.ts';
+
+const etcd = { system: 'systems/etcd.ts' };
+
+function plan(overrides: RunOptions, pastRuns: readonly PastNightly[] = []): Promise<readonly TestCase[]> {
+  return expandTests(undefined, {
+    defaults: {},
+    overrides,
+    hasDocker: true,
+    pastRuns,
+    onUnavailable: () => expect.unreachable(),
+  });
+}
+
+/** The batches in containers that fit a budget, one after another. */
+function schedule(tests: readonly TestCase[], minutes: number): readonly Batch[] {
+  const scheduler = new BatchScheduler(tests, 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
+  let leftMs = minutes * 60_000;
+  const next = () => scheduler.next('docker', (batch) => estimateDurationMs(batch) <= leftMs);
+  const batches: Batch[] = [];
+  for (let batch = next(); batch !== null; batch = next()) {
+    batches.push(batch);
+    leftMs -= estimateDurationMs(batch);
+  }
+  return batches;
+}
+
+function plannedOf([test]: readonly TestCase[], kind: string): Set<string> {
+  return new Set(test?.planned?.filter((situation) => situation.kind === kind).map(({ name }) => name));
+}
+
+describe('the default plan', () => {
+  it('has one test for each backend', async () => {
+    expect(await plan({})).toMatchObject([
+      { backend: 'docker', workload: null },
+      { backend: 'sim', workload: null },
+    ]);
+  });
+
+  it('gives every fault and workload a turn in ten minutes without simulations', async () => {
+    const tests = await plan(etcd);
+    const batches = schedule(tests, 10);
+    expect(new Set(batches.map(({ turn }) => turn?.workload))).toEqual(plannedOf(tests, 'workload'));
+
+    const request = { ...(await loadRequest(parseOptions(runOptions, etcd))), backend: 'docker' } as const;
+    const faults = batches.flatMap(({ firstSeed }) => resolveSpec(request, firstSeed).nemeses.map(({ name }) => name));
+    expect(new Set(faults)).toEqual(plannedOf(tests, 'fault'));
+    for (const { firstSeed, turn } of schedule(tests, 60)) {
+      expect(resolveSpec(request, firstSeed).scenario).toBe(turn?.scenario);
+    }
+  });
+
+  it("keeps the user's time limit and workload", async () => {
+    const batches = schedule(await plan({ backend: 'docker', timeLimit: 60 }), 10);
+    expect(new Set(batches.map(({ turn }) => turn?.durationMs))).toEqual(new Set([60_000]));
+    expect(plannedOf(await plan({ workload: 'set' }), 'workload')).toEqual(new Set(['set']));
+  });
+
+  it('begins with what recent nights left out', async () => {
+    const pastRuns: PastNightly[] = [];
+    const workloads: string[] = [];
+    const nightly = passingNightly();
+    while (pastRuns.length < 3) {
+      const tests = await plan({}, pastRuns);
+      const counts = { valid: 1, invalid: 0, inconclusive: 0 };
+      const turns = schedule(tests, 5).map(({ turn }) => ({ ...turn!, counts, reports: [] }));
+      workloads.push(...turns.map(({ workload }) => workload));
+      pastRuns.push(toPastNightly({ ...nightly, tests: [{ ...nightly.tests[0]!, name: tests[0]!.name, turns }] }));
+    }
+    expect(workloads.length).toBeGreaterThan(9);
+    expect(new Set(workloads).size).toBe(workloads.length);
+  });
+});
