@@ -7,6 +7,7 @@
 import { ChaosError } from '../base/errors.ts';
 import { escapeControlLines } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
+import { redact } from '../base/secrets/secrets.ts';
 import type { SubprocessOptions, TaskContext } from '../base/subprocess/subprocess.ts';
 import type { ApiEvent } from './progress.ts';
 
@@ -133,7 +134,7 @@ function isCloneable(task: unknown): boolean {
  */
 export function adaptForTestRunner(error: ChaosError, callerStack: string): ChaosError {
   const { message, remedy } = error;
-  error.message = escapeControlLines(remedy === undefined ? message : `${message}\n${remedy}`);
+  error.message = escapeControlLines(redact(remedy === undefined ? message : `${message}\n${remedy}`));
   error.stack = `${error.name}: ${error.message}\n${callerStack}`;
   return error;
 }

@@ -1,3 +1,4 @@
+import { redact } from '../base/secrets/secrets.ts';
 import type { TaskContext } from '../base/subprocess/subprocess.ts';
 import type { RunSize } from '../controller/store/shrink-record.ts';
 import type { RunProgress } from '../controller/store/stored-run.ts';
@@ -30,5 +31,5 @@ export type Context = TaskContext<ApiEvent>;
 
 /** Returns a function that emits each message as a progress event of the given type. */
 export function loggerOf({ emit }: Context, type: 'log' | 'warning' = 'log'): (message: string) => void {
-  return (message) => emit({ type, message });
+  return (message) => emit({ type, message: redact(message) });
 }

@@ -1,4 +1,5 @@
 import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
+import { redactData } from '../base/secrets/secrets.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { isInterruptedError } from '../controller/harness-failure.ts';
 
@@ -36,7 +37,7 @@ export function mergeStatuses(statuses: readonly number[]): number {
 }
 
 export function errorToJson({ code, message, remedy }: ChaosError): ErrorJson {
-  return remedy === undefined ? { code, message } : { code, message, remedy };
+  return redactData(remedy === undefined ? { code, message } : { code, message, remedy });
 }
 
 /** A ChaosError as plain data, for results and progress events. */

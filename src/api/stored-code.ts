@@ -5,15 +5,16 @@ import { existsSync, realpathSync } from 'node:fs';
 import { relative } from 'node:path';
 import { UsageError } from '../base/errors.ts';
 import type { ValuesOf } from '../base/options.ts';
+import { redacted } from '../base/secrets/shapes.ts';
 import { systemOf } from '../controller/spec/definitions.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { revealOptions, storedOptionsOf, variableOfOption } from '../controller/spec/secret-options.ts';
 import { chooseServers } from '../controller/spec/servers.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import { validateSpec } from '../controller/spec/validate-spec.ts';
 import type { TestRecord } from '../controller/store/run-folder.ts';
 import { isModule } from '../nemesis/spec.ts';
 import type { PoolCode } from '../search/pool.ts';
-import { redacted } from '../simulator/tracing/redact.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { restoreEnvironment } from '../system/module-environment.ts';
 import type { SystemOptions } from '../system/tuning.ts';
@@ -55,17 +56,23 @@ export async function loadStoredCode(
 }
 
 /**
- * Returns the stored options of the system. Defaults fill the gaps: options that the system has
- * gained since, and secrets that the report has hidden.
+ * Returns the stored options of the system, with its secrets from the environment. Defaults fill
+ * the gaps: options that the system has gained since, and secrets that the environment lacks.
  */
-function restoreSystemOptions({ system: stored }: RunSpec, system: SystemDefinition, context: Context): SystemOptions {
-  for (const name of stored.overridden) {
-    if (stored.options[name] === redacted) {
-      loggerOf(context, 'warning')(`the report lacks the option ${name}, which may be a secret. Its default is used`);
+function restoreSystemOptions(stored: RunSpec, system: SystemDefinition, context: Context): SystemOptions {
+  const options = Object.fromEntries(
+    Object.entries(system.options ?? {}).map(([name, option]) => [name, option.default]),
+  );
+  for (const [name, value] of Object.entries(storedOptionsOf(stored))) {
+    const variable = variableOfOption(name);
+    if (value === redacted && !process.env[variable]) {
+      loggerOf(
+        context,
+        'warning',
+      )(`the option ${name} is secret, and was not stored. Its default is used unless you set ${variable}`);
+    } else {
+      options[name] = value;
     }
   }
-
-  const defaults = Object.entries(system.options ?? {}).map(([name, option]) => [name, option.default] as const);
-  const known = Object.entries(stored.options).filter(([, value]) => value !== redacted);
-  return Object.fromEntries([...defaults, ...known]);
+  return revealOptions(options);
 }

@@ -4,6 +4,7 @@
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
+import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
@@ -86,7 +87,8 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
 
   const runs = await storeExamples(options, tally.notValid, context);
   const invalid = runs.find((run): run is CheckedRun => run.valid === false);
-  const shrunk = invalid && !interrupt.requested ? await shrinkExample(options, invalid, context) : null;
+  const shrunk =
+    invalid && !interrupt.requested ? await shrinkExample(options, invalid, tally.notValid, context) : null;
 
   // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there
   // are too many of them.
@@ -109,18 +111,21 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
 
 async function shrinkExample(
   { shrinkMs: budgetMs, pool, runsDirectory }: SwarmOptions,
-  { folder, report }: CheckedRun,
+  { folder, report, seed }: CheckedRun,
+  notValid: readonly SwarmRun[],
   context: Context,
 ): Promise<RunShrinkResult | null> {
   if (budgetMs === 0) {
     return null;
   }
   try {
-    const { test, results } = readOriginal(folder);
+    // The stored spec lacks the secrets.
+    const spec = notValid.find(({ options }) => options.seed === seed)!.options;
+    const { results } = readOriginal(folder);
     const { operations } = readRunHistory(folder);
     const mismatchRemedy = 'This is a bug in the simulator.';
     return await shrinkRun(
-      { spec: test.options, pool, results, operations, report, budgetMs, runsDirectory, mismatchRemedy },
+      { spec, pool, results, operations, report, budgetMs, runsDirectory, mismatchRemedy },
       context,
     );
   } catch (thrown) {
@@ -177,11 +182,12 @@ function pickExamples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
 }
 
 function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, configured }: SwarmOptions): SwarmRunResult {
-  const { options, valid, abortCode, summary, anomalies, findings = [], historySha256 } = run;
+  const { valid, abortCode, summary, anomalies, findings = [], historySha256 } = run;
+  const options = redactSpec(run.options, request.system.definition);
   const { seed } = options;
   const workload = options.workload.name;
   const folder =
     stored.find((result): result is CheckedRun => result.seed === seed && 'folder' in result)?.folder ?? null;
-  const command = shortCommandOf(options, definitionsOf(request), configured);
+  const command = shortCommandOf(run.options, definitionsOf(request), configured);
   return { seed, workload, valid, abortCode, summary, anomalies, findings, historySha256, options, command, folder };
 }

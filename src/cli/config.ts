@@ -35,6 +35,8 @@ export function addConfigHook(program: Command): void {
       folderOptions.set(command, { ...shared, ...section });
     }
 
+    await offerOptions(section['option'] ?? config['option']);
+
     for (const option of command.options) {
       const name = option.attributeName();
       // `shrink` is both a section and an option of `run`.
@@ -43,6 +45,17 @@ export function addConfigHook(program: Command): void {
       fillOption(command, option, section[name] ?? sharedValue);
     }
   });
+}
+
+/** Lets a stored run or command take its redacted options from the configuration file. */
+async function offerOptions(configured: unknown): Promise<void> {
+  if (!isRecord(configured)) {
+    return;
+  }
+  const { variableOfOption } = await import('../controller/spec/secret-options.ts');
+  for (const [name, value] of Object.entries(configured)) {
+    process.env[variableOfOption(name)] ||= String(value ?? '');
+  }
 }
 
 function fillOption(command: Command, option: Option, configured: unknown): void {

@@ -187,10 +187,10 @@ export function reportError(args: readonly string[], thrown: unknown): number {
   const status = statusOfError(error);
 
   if (!isFromParser) {
-    terminal.printError(error);
+    terminal.printError(errorToJson(error));
   } else if (thrown.code !== 'commander.help') {
     // That code means that no command was given, and the help has been printed instead.
-    terminal.log(thrown.message);
+    terminal.log(errorToJson(error).message);
   }
   if (args.includes('--json')) {
     terminal.printJson({ status, error: errorToJson(error) });

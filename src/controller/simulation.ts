@@ -16,6 +16,7 @@ import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
 import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
+import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
@@ -100,16 +101,27 @@ export interface Reseed {
  * Simulates a run and checks it. Rejects if the harness fails or the nodes do not elect an initial
  * leader.
  */
-export async function simulateRun(options: RunSpec, simulation?: SimulationOptions): Promise<SimulatedRun> {
-  const output = await simulateUnchecked(options, simulation);
-  return { ...output, results: checkRun(options, output.operations, { workload: simulation?.workload }) };
+export async function simulateRun(options: RunSpec, simulation: SimulationOptions = {}): Promise<SimulatedRun> {
+  return withRunSecrets(options, simulation, async () => {
+    const { output, unredacted } = await simulate(options, simulation);
+    const results = checkRun(options, unredacted, { workload: simulation.workload });
+    return { ...output, results: redactResults(options, results) };
+  });
 }
 
 /** Simulates a run without checking it. */
 export async function simulateUnchecked(
   options: RunSpec,
-  { scriptedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions = {},
+  simulation: SimulationOptions = {},
 ): Promise<SimulationOutput> {
+  const { output } = await withRunSecrets(options, simulation, () => simulate(options, simulation));
+  return output;
+}
+
+async function simulate(
+  options: RunSpec,
+  { scriptedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions,
+): Promise<{ readonly output: SimulationOutput; readonly unredacted: readonly Operation[] }> {
   const random = reseedableRandom(options.seed);
   const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
   const { clock } = cluster;
@@ -119,7 +131,7 @@ export async function simulateUnchecked(
   const sink = { append: (line: string) => void hash.update(line), close: () => {} };
   let writer: HistoryWriter | null = null;
   const onStart = ({ originNs }: RunStart): void => {
-    writer = new HistoryWriter(sink, clock, originNs);
+    writer = new HistoryWriter(sink, clock, originNs, operationRedactor(options));
     if (reseed !== undefined) {
       clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
     }
@@ -143,14 +155,16 @@ export async function simulateUnchecked(
       executeRun(context).then(resolve, reject);
     });
     await driveRun(cluster, run);
-    return {
-      // TypeScript does not see that `onStart` has assigned the writer.
-      operations: (writer as HistoryWriter | null)?.operations ?? [],
+    // TypeScript does not see that `onStart` has assigned the writer.
+    const history = writer as HistoryWriter | null;
+    const output = {
+      operations: history?.written ?? [],
       historySha256: hash.digest('hex'),
       virtualNs: clock.nowNs(),
       eventCount: clock.eventCount(),
       reachedStates: cluster.reachedStates(),
     };
+    return { output, unredacted: history?.operations ?? [] };
   } finally {
     // If the run failed, operations may still complete while the nodes shut down. Do not record
     // them.

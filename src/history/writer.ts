@@ -17,10 +17,13 @@ export class HistoryWriter {
   readonly #clock: Clock;
   readonly #startNs: number;
   readonly #operations: Operation[] = [];
+  readonly #redact: (operation: Operation) => Operation;
+  readonly #written: Operation[] = [];
   #time = 0;
 
-  /** `startNs` is the run's start time according to `clock`. */
-  constructor(sink: HistorySink, clock: Clock, startNs: number) {
+  /** `startNs` is the run's start time according to `clock`. `redact` applies to the sink. */
+  constructor(sink: HistorySink, clock: Clock, startNs: number, redact = (operation: Operation) => operation) {
+    this.#redact = redact;
     this.#sink = sink;
     this.#clock = clock;
     this.#startNs = startNs;
@@ -29,6 +32,11 @@ export class HistoryWriter {
   /** All recorded operations. The array grows during the run. */
   get operations(): readonly Operation[] {
     return this.#operations;
+  }
+
+  /** The operations as the sink got them. Only these may be shown or stored. */
+  get written(): readonly Operation[] {
+    return this.#written;
   }
 
   /**
@@ -40,7 +48,9 @@ export class HistoryWriter {
     this.#time = Math.max(this.#time, this.#clock.nowNs() - this.#startNs);
     const recorded: Operation = { index: this.#operations.length, time: this.#time, ...operation };
     this.#operations.push(recorded);
-    this.#sink.append(formatOperation(recorded));
+    const written = this.#redact(recorded);
+    this.#written.push(written);
+    this.#sink.append(formatOperation(written));
     return recorded;
   }
 

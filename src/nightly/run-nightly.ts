@@ -14,6 +14,7 @@ import { loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { argsOf, parseOptions, withDefaults } from '../base/options.ts';
+import { revealOptions } from '../controller/spec/secret-options.ts';
 import { executeBatch } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
 import { executeSchedule } from './execute.ts';
@@ -37,17 +38,19 @@ import { type NightlyOptions, nightlyOptions } from './options.ts';
 import { checkWritable } from './past-nightlies.ts';
 import type { NightlyContext } from './progress.ts';
 import { BatchScheduler } from './scheduler.ts';
+import { withheldOptionsOf, withholdSecrets } from './secret-options.ts';
 
 /**
- * Runs tests until the time budget ends, and groups their failures. Run options in `options`
- * override those of the tests. Those in `defaults`, which come from the configuration file, apply
+ * Runs tests until the time budget ends, and groups their failures. Run options in `overrides`
+ * replace those of the tests. Those in `configured`, which come from the configuration file, apply
  * only where a test has none.
  */
 export async function runNightly(
-  options: NightlyOptions,
+  overrides: NightlyOptions,
   context: NightlyContext,
-  defaults: NightlyOptions = {},
+  configured: NightlyOptions = {},
 ): Promise<NightlyResult> {
+  const { options, defaults } = await withholdSecrets(overrides, configured);
   const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...defaults, ...options }));
   const { knownFailures, nightlyDir, resume } = values;
   const log = loggerOf(context);
@@ -56,6 +59,8 @@ export async function runNightly(
   const unfinished = resume ? findUnfinished(nightlyDir) : null;
   if (unfinished !== null) {
     requireSameOptions(unfinished, options);
+    // A missing secret would otherwise fail every batch.
+    revealOptions(withheldOptionsOf(unfinished.manifest.tests));
   }
   const manifest =
     unfinished?.manifest ?? (await createManifest({ options, defaults, values, knownFailures: known }, context));

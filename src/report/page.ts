@@ -12,7 +12,7 @@ import { verdictLabel } from './format.ts';
 import { html } from './html.ts';
 import type { ReportInput } from './input.ts';
 import { clientOperations } from './outcomes.ts';
-import { embeddedRun, shrunkRunNotice, withoutSecrets } from './reproduction.ts';
+import { embeddedRun, shrunkRunNotice } from './reproduction.ts';
 import { logsPanel, operationsPanel } from './rows/panels.ts';
 import { findingsSection } from './sections/anomalies-section.ts';
 import { chartsSection } from './sections/charts-section.ts';
@@ -29,8 +29,7 @@ import { overview } from './timeline/overview.ts';
 import { buildTimeline } from './timeline/timeline.ts';
 import { findTwoLeaders } from './timeline/two-leaders.ts';
 
-export function renderReport(run: ReportInput): string {
-  const input = withoutSecrets(run);
+export function renderReport(input: ReportInput): string {
   const { test, results } = input;
   const pairs = clientOperations(input.operations);
   const timeline = buildTimeline(input);

@@ -1,33 +1,13 @@
 // The parts of a report that let someone else reproduce its run: the data for `raft-chaos replay`,
-// without secrets, and the link from a shrunk run to its original.
+// and the link from a shrunk run to its original.
 
 import { UsageError } from '../base/errors.ts';
-import { shellQuote } from '../base/escape.ts';
 import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
-import { runFiles, withSafeCommand } from '../controller/store/run-folder.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 import { extractFaultPlan } from '../nemesis/plan.ts';
-import { redacted, redactOption } from '../simulator/tracing/redact.ts';
 import { type Content, type Html, html, linkTo, rawHtml, scriptJson } from './html.ts';
 import type { ReportInput, RunData } from './input.ts';
-
-/** Hides the system options that may be credentials, because reports are passed around. */
-export function withoutSecrets<Run extends RunData>(run: Run): Run {
-  const { system } = run.test.options;
-  const options = { ...system.options };
-  let { command } = run.test;
-  for (const [name, value] of Object.entries(options)) {
-    options[name] = redactOption(name, value);
-    command = command.replace(shellQuote(`${name}=${value}`), () => shellQuote(`${name}=${options[name]}`));
-  }
-
-  if (!Object.values(options).includes(redacted)) {
-    return run;
-  }
-  const test = { ...run.test, command, options: { ...run.test.options, system: { ...system, options } } };
-  return { ...run, test: withSafeCommand(test, runFiles.report) };
-}
 
 /** Embeds what `raft-chaos replay report.html` needs. */
 export function embeddedRun(input: ReportInput): Content {

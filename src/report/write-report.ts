@@ -13,7 +13,6 @@ import { describeCause } from './finding-facts.ts';
 import type { ReportInput, RunData } from './input.ts';
 import { renderJunit } from './junit.ts';
 import { renderReport } from './page.ts';
-import { withoutSecrets } from './reproduction.ts';
 import { readOutput } from './rows/read-output.ts';
 import { renderSummary } from './summary.ts';
 import { observedRoles, readTraces } from './timeline/node-traces.ts';
@@ -55,8 +54,8 @@ export async function writeReport(
 }
 
 function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {
-  writeRunFile(folder, runFiles.junit, renderJunit(withoutSecrets(run), explanations));
-  writeRunFile(folder, runFiles.summary, renderSummary(withoutSecrets(run), explanations));
+  writeRunFile(folder, runFiles.junit, renderJunit(run, explanations));
+  writeRunFile(folder, runFiles.summary, renderSummary(run, explanations));
 }
 
 /**

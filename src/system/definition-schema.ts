@@ -153,6 +153,7 @@ export const systemSchema = objectOf<SystemDefinition>({
   clients: v.pipe(functionsByName, v.minSize(1, 'one or more, such as { register }')),
   ...programFields,
   options: v.optional(dictionary(option, 'an object of { summary, default }')),
+  secrets: v.optional(stringArray),
   nodes: v.optional(positiveInteger),
   dependencies: v.optional(dependencies),
   restart: v.optional(v.literal('on-failure', "'on-failure'")),

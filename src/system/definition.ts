@@ -40,6 +40,11 @@ export interface SystemDefinition<Options extends string = string> {
    * definition's functions read them from `cluster.options`.
    */
   readonly options?: Readonly<Record<Options, SystemOption>>;
+  /**
+   * The names of options, environment variables and HTTP headers whose values are redacted from all
+   * output, such as `['LICENSE']`. Names like `password` and `API_TOKEN` need not be listed.
+   */
+  readonly secrets?: readonly string[];
 
   /**
    * The path to the Node.js program that each node runs, relative to the system's module. The

@@ -5,6 +5,7 @@
 
 import process from 'node:process';
 import { UsageError } from '../base/errors.ts';
+import { isDeclaredSecret, noteSettings, redact } from '../base/secrets/secrets.ts';
 import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
 
 /**
@@ -116,6 +117,15 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
 }
 
 /**
+ * Notes the secrets in this process's environment, even unread ones: programs that the harness
+ * starts inherit them. The variables of options count only once they are a run's options.
+ */
+export function noteEnvironment(declared: readonly string[]): void {
+  const variables = Object.entries(realEnv).filter(([name]) => !/^(PWD$|RAFT_CHAOS_OPTION)/.test(name));
+  noteSettings(Object.fromEntries(variables), declared);
+}
+
+/**
  * Returns the environment variables that user code has read so far. Values that may be secrets are
  * replaced with `true`.
  */
@@ -124,7 +134,11 @@ export function recordedEnvironment(): StoredEnvironment {
     if (value === undefined) {
       return [name, null] as const;
     }
-    const mayBeSecret = secretNamePattern.test(name) || !nonSecretPattern.test(value);
+    const mayBeSecret =
+      isDeclaredSecret(name) ||
+      secretNamePattern.test(name) ||
+      !nonSecretPattern.test(value) ||
+      redact(value) !== value;
     return [name, mayBeSecret ? withheld : value] as const;
   });
   return Object.fromEntries(entries);

@@ -1,4 +1,5 @@
 import { UsageError } from '../base/errors.ts';
+import { noteCredentials, noteSettings } from '../base/secrets/secrets.ts';
 import { isText, isTexts } from '../base/value-checks.ts';
 import type { ClusterInfo, NodeDescriptor, SystemDefinition } from './definition.ts';
 
@@ -33,8 +34,12 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
     throw badSystem(error instanceof Error ? error.message : String(error), error);
   }
 
+  if (result === undefined) {
+    return result;
+  }
   const { expected, isValid } = validators[field];
-  if (result === undefined || isValid(result)) {
+  if (isValid(result)) {
+    noteSecretsOf[field](result);
     return result;
   }
   // JSON omits undefined values, such as that of an environment variable that is not set.
@@ -42,6 +47,12 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
   const found = unsetKey === undefined ? JSON.stringify(result) : `undefined for ${unsetKey}`;
   throw badSystem(`expected ${expected}, found ${found}`);
 }
+
+const noteSecretsOf: { readonly [Field in keyof NodeConfig]: (result: NodeConfig[Field]) => void } = {
+  command: (words) => noteCredentials(words.join(' ')),
+  environment: noteSettings,
+  files: (files) => noteCredentials(Object.values(files).join('\n')),
+};
 
 const validators: {
   readonly [Field in keyof NodeConfig]: { readonly expected: string; isValid(result: NodeConfig[Field]): boolean };

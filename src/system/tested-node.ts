@@ -4,6 +4,7 @@
 import { type Callback, ChaosError, type Outcome } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
+import { noteRequest, redact } from '../base/secrets/secrets.ts';
 import type { Operation } from '../history/operation.ts';
 
 /** A node in a running cluster, as passed to a system's functions and clients. */
@@ -127,6 +128,7 @@ export class TestedNode {
     request: ApiRequest,
     read: (response: ApiResponse, requestLine: string, logged: LoggedRequest) => Result,
   ): Promise<Result> {
+    noteRequest(request.path, request.headers);
     const logged: LoggedRequest = { method: request.method, outcome: 'unknown' };
     this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
@@ -164,7 +166,7 @@ export class TestedNode {
     }
 
     logged.outcome = 'unknown';
-    const excerpt = JSON.stringify(String(body).slice(0, 60));
+    const excerpt = JSON.stringify(redact(String(body)).slice(0, 60));
     throw new ChaosError(
       'bad-response',
       `${requestLine}: status ${status}, but ${excerpt} is not JSON; if that is intended, use node.request`,

@@ -1,13 +1,11 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { commandOf } from '../../src/controller/spec/command.ts';
 import { readRunToReplay } from '../../src/controller/store/replay.ts';
 import { readRunHistory, readTestRecord } from '../../src/controller/store/run-folder.ts';
 import { extractFaultPlan } from '../../src/nemesis/plan.ts';
 import { renderRunReport } from '../../src/report/write-report.ts';
-import { runInProcess } from './command-line.ts';
-import { directory, original, page, replay, runsDir, save, setUp } from './replay-report.fixtures.ts';
+import { directory, original, page, replay, save, setUp } from './replay-report.fixtures.ts';
 
 setUp();
 
@@ -46,18 +44,4 @@ it('does not load a module that a report names', async () => {
   expect(stdout).toContain(`--system ${module}`);
   expect(status).toBe(254);
   expect(readdirSync(directory)).not.toContain('evil.mjs.ran');
-});
-
-it('leaves secret options out of a report, and says so in its replay', async () => {
-  const stored = readTestRecord(original.folder);
-  const { system } = stored.options;
-  const secrets = { apiToken: "hunter2 '", db: 'postgres://ann:hunter2@db/' };
-  const overridden = [...system.overridden, ...Object.keys(secrets)];
-  const options = { ...stored.options, system: { ...system, options: { ...system.options, ...secrets }, overridden } };
-  const test = { ...stored, options, command: commandOf(options) };
-  const { operations } = readRunHistory(original.folder);
-  const report = await renderRunReport(directory, { test, operations, results: original }, null);
-  expect(report).not.toContain('hunter2');
-  const { stdout, stderr } = await runInProcess(['replay', save(report), ...runsDir]);
-  expect(stdout + stderr).toContain('the report lacks the option apiToken');
 });

@@ -144,6 +144,13 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       expect((await probe(fields, '--seeds 2 --shrink 0')).status).toBe(1);
     }
   },
+  secrets: async ({ probe }) => {
+    const outcome = await probe(`secrets: ['PRINT'], environment: () => ({ PRINT: 'INVARIANT of mine' })`);
+    expect(output(outcome, 'n1')).toContain('[redacted]');
+    expect(output(outcome, 'n1') + outcome.stdout).not.toContain('of mine');
+    // The line that fails the run is itself the secret.
+    expect(kinds(outcome)).toEqual(['assertion']);
+  },
   ignorePatterns: async (runner) => {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
     expect(kinds(await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`))).toEqual(['assertion']);

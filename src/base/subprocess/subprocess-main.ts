@@ -3,6 +3,7 @@
 
 import { asChaosError } from '../errors.ts';
 import { Interrupt } from '../interrupt.ts';
+import { redactData } from '../secrets/secrets.ts';
 import { type SubprocessRequest, type SubprocessResponse, type TaskContext, watchdogFd } from './subprocess.ts';
 import { startWatchdog } from './watchdog.ts';
 
@@ -17,7 +18,7 @@ const respond = (response: SubprocessResponse): void => void process.send?.(resp
 
 function fail(thrown: unknown): void {
   const { name, code, message, remedy } = asChaosError(thrown, 'internal error');
-  respond({ kind: 'error', name, code, message, remedy });
+  respond({ kind: 'error', name, code, ...redactData({ message, remedy }) });
 }
 
 // Report an error that is about to end the process.

@@ -6,6 +6,7 @@ import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
+import { revealOptions, storedOptionsOf } from '../../controller/spec/secret-options.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
 import { executeBatch } from '../../nightly/batch-process.ts';
 import { type BisectResult, bisect } from '../../nightly/bisect.ts';
@@ -180,7 +181,7 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
   const result = await bisect({
     // Pass all of the system's options explicitly, because a swarm would randomize any that are
     // omitted.
-    options: { ...optionsOfSpec(test.options), option: test.options.system.options },
+    options: { ...optionsOfSpec(test.options), option: revealOptions(storedOptionsOf(test.options)) },
     kinds: [...new Set(results.anomalies.map(({ kind }) => kind))],
     good,
     bad,

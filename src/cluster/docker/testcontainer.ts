@@ -1,6 +1,7 @@
 import type Docker from 'dockerode';
 import type { GenericContainer } from 'testcontainers';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { noteContainer } from '../../base/secrets/secrets.ts';
 import { prepareTestcontainers } from './engine.ts';
 
 /** The container settings that the system's author controls. */
@@ -43,6 +44,7 @@ export async function settingsOf(container: GenericContainer): Promise<Container
   const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
   files.finalize();
   const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = container['createOpts'];
+  noteContainer({ Env, Cmd });
   // Omit these settings, because the pod controls ports, names and addresses.
   const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...host } = container['hostConfig'];
   return {

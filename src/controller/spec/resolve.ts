@@ -30,6 +30,7 @@ import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { checkSystem } from './check-system.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import type { RunSpec, SystemSpec } from './run-spec.ts';
+import { revealOptions } from './secret-options.ts';
 import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 import { validateSpec } from './validate-spec.ts';
@@ -163,7 +164,8 @@ export function turnCountOf(request: RunRequest, mode: Scenario['mode']): number
  * explicitly or by that bug's preset.
  */
 export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
-  const { system, systemOptions = {} } = request;
+  const { system } = request;
+  const systemOptions = revealOptions(request.systemOptions ?? {});
   // A bug can be named with `--bug`, or with `--option bug=NAME`.
   const nameInOptions = systemOptions['bug'];
   const name = request.bug ?? nameInOptions;
@@ -189,7 +191,7 @@ export function resolveSystemOptions(system: LoadedSystem, overrides: SystemOpti
   for (const [name, value] of Object.entries(overrides)) {
     const option = Object.hasOwn(known, name) ? known[name] : undefined;
     if (Object.keys(known).length === 0) {
-      throw new UsageError('bad-option', `--option ${name}=${value}: ${labelOf(system)} has no options`, {
+      throw new UsageError('bad-option', `--option ${name}: ${labelOf(system)} has no options`, {
         remedy: 'Omit --option.',
       });
     }

@@ -9,6 +9,7 @@ import { builtInSystems, type Definitions, systemOf, workloadOf } from './defini
 import { resolveSpec } from './resolve.ts';
 import { runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
+import { redactSpec } from './secret-options.ts';
 
 type Values = ValuesOf<typeof runOptions>;
 
@@ -47,7 +48,10 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
 
   const hasConfig = Boolean(process.env[envNameOf('config')]) || configFiles.some((file) => existsSync(file));
   const ignoresConfig = hasConfig && (configured === undefined || changesRun(configured, spec, values));
-  return commandOf(spec, values, { ignoresConfig });
+  const { options } = redactSpec(spec, systemOf(spec, definitions)).system;
+  const shown = Object.keys(values.systemOptions ?? {}).map((name) => [name, options[name]]);
+  const shownValues = shown.length === 0 ? values : { ...values, systemOptions: Object.fromEntries(shown) };
+  return commandOf(spec, shownValues, { ignoresConfig });
 }
 
 function omit<Value extends object>(value: Value, key: string): Partial<Value> {

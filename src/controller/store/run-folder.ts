@@ -70,7 +70,7 @@ export interface TestRecord {
    * folder, or null if it is not known.
    */
   readonly shrunkFrom?: { readonly report: string | null; readonly size: RunSize };
-  /** The environment variables that the module of a simulated system has read. */
+  /** The variables that the system's module has read; in Docker, only the names of secret ones. */
   readonly environment?: StoredEnvironment;
   /** How the run ended. Absent if the controller died before the run finished. */
   readonly ending?: RunEnding;

@@ -3,11 +3,13 @@
 // so that the cluster does not leak and a failure of the harness never hides one of the system.
 
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
+import { redact, redactData } from '../../base/secrets/secrets.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
 import type { DriverErrorValue } from '../../history/event-values.ts';
@@ -27,13 +29,16 @@ import { recordRuleViolations } from '../check/check-traces.ts';
 import { driveRun } from '../drive.ts';
 import { type EndedEpisode, EpisodeFeed } from '../episode-feed.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
+import { mayHaveSecrets, operationRedactor, redactResults, withRunSecrets } from '../redaction.ts';
 import { executeRun } from '../run.ts';
 import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { describeNodes } from '../spec/run-spec.ts';
+import { redactSpec } from '../spec/secret-options.ts';
 import { versions } from '../versions.ts';
+import { moveRedacted } from './redacted-files.ts';
 import {
   createRunFolder,
   removeIfEmpty,
@@ -111,6 +116,10 @@ export interface StoredRun {
  * before there is anything to check.
  */
 export async function executeStoredRun(request: StoredRunRequest): Promise<StoredRun> {
+  return withRunSecrets(request.options, request, () => executeAndStore(request));
+}
+
+async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
   const runId = randomUUID();
   const folder = createRunFolder(request.runsDirectory, testName(request), new Date());
@@ -130,18 +139,21 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
 
   // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
   // the first error, because later ones are often consequences of it.
-  const collectFailure = await collectNodeFiles(cluster, recorder, folder);
+  // Files with secrets wait outside the run's folder, which CI uploads even if this process dies.
+  const collected = mayHaveSecrets(options) ? join(tmpdir(), `raft-chaos-nodes-${runId}`) : folder;
+  const collectFailure = await collectNodeFiles(cluster, recorder, collected);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
   // The engine removes the cluster while this process reads the files.
   const [searchFailure, stopFailure] = await Promise.all([
-    collectFailure === null ? searchNodeFiles(cluster, recorder, folder) : null,
+    collectFailure === null ? searchNodeFiles(cluster, recorder, collected) : null,
     canKeep ? null : catchError(cluster.stop()),
   ]);
+  const moveFailure = collected === folder ? null : await catchError(moveRedacted(collected, folder));
   unsubscribe();
   recorder.close();
 
-  const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? searchFailure ?? stopFailure;
+  const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? searchFailure ?? moveFailure ?? stopFailure;
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
   const { operations } = recorder;
@@ -154,7 +166,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   recorder.setPhase('checking');
   const { results, failure: finalFailure } = await checkRecordedRun(request, {
     folder,
-    operations,
+    operations: recorder.unredacted,
     failure: harnessFailure,
   });
 
@@ -212,7 +224,10 @@ async function checkRecordedRun(
   await sleep(1);
   const interruption = interrupt.requested && !wasStopped ? interruptedError('during the check') : null;
   const failure = run.failure ?? interruption;
-  return { results: failure === null ? results : withHarnessFailure(results, failure), failure };
+  return {
+    results: redactResults(options, failure === null ? results : withHarnessFailure(results, failure)),
+    failure,
+  };
 }
 
 /**
@@ -220,7 +235,7 @@ async function checkRecordedRun(
  * the results file.
  */
 export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
-  const results = withHarnessFailure(run.results, error);
+  const results = redactResults(run.test.options, withHarnessFailure(run.results, error));
   try {
     writeRunJson(run.folder, runFiles.results, results);
   } catch {
@@ -267,6 +282,7 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
   const logs = join(folder, runFiles.nodes);
   try {
     recorder.setPhase('collecting logs');
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
     await cluster.collect(logs, recorder.originNs);
     return null;
   } catch (error) {
@@ -319,7 +335,12 @@ function testName({ options: { system, workload, nemeses, bug }, userNemeses }: 
 
 /** The environment variables that the system's module has read, which a replay needs. */
 function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environment'> {
-  return backend === 'sim' && system.module !== null ? { environment: recordedEnvironment() } : {};
+  if (system.module === null) {
+    return {};
+  }
+  // In Docker, variables also describe the machine, so a replay only says which secrets it lacks.
+  const entries = Object.entries(recordedEnvironment()).filter(([, value]) => backend === 'sim' || value === true);
+  return { environment: Object.fromEntries(entries) };
 }
 
 /** Turns an absolute path into a URL relative to `folder`. An unknown path stays null. */
@@ -364,7 +385,7 @@ class Recorder {
       runId,
       startedAt,
       command,
-      options,
+      options: redactSpec(options, systemOf(options, request)),
       versions: versions(),
       cluster: {},
       traceOffsetsNs: {},
@@ -379,9 +400,14 @@ class Recorder {
     return this.#originNs;
   }
 
-  /** The recorded operations. Null until the history begins. */
+  /** The stored operations. Null until the history begins. */
   get operations(): readonly Operation[] | null {
-    return this.#writer?.operations ?? null;
+    return this.#writer?.written ?? null;
+  }
+
+  /** The operations with their secrets, for the checkers only. */
+  get unredacted(): readonly Operation[] {
+    return this.#writer?.operations ?? [];
   }
 
   setPhase(phase: Phase): void {
@@ -398,7 +424,7 @@ class Recorder {
       ...this.test,
       ...environmentOf(this.#request.options),
       startedAt,
-      cluster: metadata,
+      cluster: redactData(metadata),
       traceOffsetsNs,
     };
     writeRunJson(this.#folder, runFiles.test, this.test);
@@ -415,7 +441,7 @@ class Recorder {
       },
       close: () => file.close(),
     };
-    this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs);
+    this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs, operationRedactor(this.#request.options));
   }
 
   /**
@@ -495,8 +521,8 @@ class Recorder {
       detail: this.#phase === 'running' ? facts.join(' · ') : '',
       elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
       counts: this.#counters.counts,
-      fault: this.#counters.faults.join(', '),
-      lastError: this.#counters.lastError,
+      fault: redact(this.#counters.faults.join(', ')),
+      lastError: redact(this.#counters.lastError),
       episodes: hasNews ? this.#episodes.take(this.operations ?? [], { isComplete }) : [],
     });
   }

@@ -8,7 +8,11 @@ export interface JobSpec {
   readonly budgetMs: number;
   /** The tests and their options. Each pod gets them as JSON. */
   readonly input: object;
+  /** The variables that the pods take from the Secret `secretName`, which the user creates. */
+  readonly secretKeys: readonly string[];
 }
+
+export const secretName = 'raft-chaos';
 
 /** The environment variables of a shard's pod. Kubernetes sets `index`, from 0. */
 export const shardVariables = {
@@ -29,9 +33,9 @@ const graceSeconds = 900;
 
 /**
  * Returns the Job's manifest. Its pods meet the `restricted` Pod Security Standard, and have no
- * credentials.
+ * credentials for Kubernetes.
  */
-export function jobManifest({ name, namespace, image, shards, budgetMs, input }: JobSpec): object {
+export function jobManifest({ name, namespace, image, shards, budgetMs, input, secretKeys }: JobSpec): object {
   const labels = { 'app.kubernetes.io/name': 'raft-chaos-shard' };
   const jobId = { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" } };
   const container = {
@@ -47,6 +51,11 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input }:
       { name: shardVariables.jobId, valueFrom: jobId },
       // A pod sees all cores of its node.
       { name: 'RAFT_CHAOS_SIM_WORKERS', valueFrom: { resourceFieldRef: { resource: 'requests.cpu' } } },
+      // Without its key, a pod starts all the same, and ends with an error that names it.
+      ...secretKeys.map((key) => ({
+        name: key,
+        valueFrom: { secretKeyRef: { name: secretName, key, optional: true } },
+      })),
     ],
     resources: { requests: { cpu: '1', memory: '1Gi' }, limits: { memory: '4Gi' } },
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },

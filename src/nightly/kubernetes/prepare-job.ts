@@ -2,17 +2,19 @@
 // tests are planned and validated once, here, so that all pods share them.
 
 import { join } from 'node:path';
-import type { Context } from '../../api/progress.ts';
+import { type Context, loggerOf } from '../../api/progress.ts';
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../base/options.ts';
 import type { Fields } from '../../base/value-checks.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { randomSeed } from '../../controller/spec/resolve.ts';
+import { variableOfOption } from '../../controller/spec/secret-options.ts';
 import { readKnownFailures } from '../known-failures.ts';
 import { createManifest } from '../manifest.ts';
 import { type NightlyOptions, type NightlyValues, nightlyOptions, swarmJobOptions } from '../options.ts';
-import { jobManifest } from './job-manifest.ts';
+import { withheldOptionsOf, withholdSecrets } from '../secret-options.ts';
+import { jobManifest, secretName } from './job-manifest.ts';
 import type { ShardInput } from './run-shard.ts';
 
 /** A Job whose options are valid. Preparing it does not contact the cluster. */
@@ -28,10 +30,11 @@ export interface PreparedJob {
  * a Job cannot honour them.
  */
 export async function prepareNightlyJob(
-  options: NightlyOptions,
+  overrides: NightlyOptions,
   context: Context,
-  defaults: NightlyOptions = {},
+  configured: NightlyOptions = {},
 ): Promise<PreparedJob> {
+  const { options, defaults } = await withholdSecrets(overrides, configured);
   const given = { ...defaults, ...options };
   const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, given));
   const { kubernetes, shards, runnerImage: image } = values;
@@ -46,6 +49,9 @@ export async function prepareNightlyJob(
 
   const knownFailures = readKnownFailures(values.knownFailures);
   const manifest = await createManifest({ options, defaults, values, knownFailures }, context);
+  for (const key of secretKeysOf(manifest)) {
+    loggerOf(context, 'warning')(`the pods need the key ${key} in the Secret ${secretName}`);
+  }
 
   const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, obstacles } = manifest;
   const input = {
@@ -99,13 +105,27 @@ export async function prepareSwarmJob(
   const tests = job.input.tests
     .filter((test) => test.seed === undefined)
     .map((test) => ({ ...test, swarmSize: seeds }));
-  const command = ['raft-chaos run', ...argsOf(swarmJobOptions, values).map(shellQuote)].join(' ');
-  return { ...job, input: { ...job.input, seed, tests, command, options } };
+  const withheld = { ...options, option: tests[0]?.options.option };
+  const args = argsOf(swarmJobOptions, parseOptions(swarmJobOptions, withheld));
+  const command = ['raft-chaos run', ...args.map(shellQuote)].join(' ');
+  return { ...job, input: { ...job.input, seed, tests, command, options: withheld } };
 }
 
 /** Returns the Kubernetes manifest of a Job. */
 export function manifestOf({ kubectl: { namespace }, image, input }: PreparedJob, name: string): object {
-  return jobManifest({ name, namespace, image, input, shards: input.shards, budgetMs: input.budgetMs });
+  return jobManifest({
+    name,
+    namespace,
+    image,
+    input,
+    shards: input.shards,
+    budgetMs: input.budgetMs,
+    secretKeys: secretKeysOf(input),
+  });
+}
+
+function secretKeysOf({ tests }: Pick<ShardInput, 'tests'>): readonly string[] {
+  return Object.keys(withheldOptionsOf(tests)).map(variableOfOption);
 }
 
 /**

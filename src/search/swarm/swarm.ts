@@ -3,6 +3,7 @@
 
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
+import { redact } from '../../base/secrets/secrets.ts';
 import type { RunRequest } from '../../controller/spec/resolve.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { SimulationPool } from '../pool.ts';
@@ -97,7 +98,7 @@ class Swarm {
       return await pool.run<SwarmRun>(worker, task, { timeLimitMs: task.options.timeLimitMs, timeoutMs: runTimeoutMs });
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, 'its process');
-      const run = failedRun(task.options, remedy === undefined ? message : `${message}. ${remedy}`);
+      const run = failedRun(task.options, redact(remedy === undefined ? message : `${message}. ${remedy}`));
       if (thrown instanceof UsageError) {
         return { ...run, isUsageError: true };
       }

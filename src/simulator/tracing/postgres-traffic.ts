@@ -1,3 +1,4 @@
+import { redact } from '../../base/secrets/secrets.ts';
 import {
   headerBytes,
   messageType,
@@ -144,7 +145,7 @@ export class PostgresDecoder {
   }
 
   #emit(text: string): void {
-    this.#onMessage(text.replaceAll(/\s+/g, ' ').trim().slice(0, maxSummaryChars), this.#call);
+    this.#onMessage(redact(text).replaceAll(/\s+/g, ' ').trim().slice(0, maxSummaryChars), this.#call);
     this.#call = undefined;
   }
 }

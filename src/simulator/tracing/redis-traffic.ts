@@ -1,3 +1,5 @@
+import { redact } from '../../base/secrets/secrets.ts';
+
 /** The maximum length of a command or reply in a trace, in characters. */
 const maxSummaryChars = 200;
 
@@ -48,7 +50,7 @@ export class RedisDecoder {
       // A command is an array, and is shown without its brackets.
       const text = this.#isClient ? value.text.slice(1, -1) : describeReply(value.text);
       // Passwords follow AUTH, which is a command and also an option of HELLO and MIGRATE.
-      const redacted = text.replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
+      const redacted = redact(text).replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
       this.#onMessage(redacted.slice(0, maxSummaryChars), this.#isClient ? redisCall(text) : undefined);
     }
   }

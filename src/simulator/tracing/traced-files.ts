@@ -1,4 +1,5 @@
 import type { FileStatus, FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
+import { redact } from '../../base/secrets/secrets.ts';
 import type { ProgramMachine } from '../nodejs/sim-process.ts';
 import type { TracedFileCall } from './file-explainer.ts';
 
@@ -149,16 +150,20 @@ function advance(file: OpenFile, { name, args: [, position, length] }: Call, byt
   return file.size ?? (hasReachedEnd ? end : undefined);
 }
 
+const maxRedactedBytes = 4096;
+
 /**
  * Returns the end of the data on one line, or an empty string if it is binary. New data is usually
  * at the end, whether a program appends to a file or replaces it.
  */
 function previewText(data: Uint8Array): string {
-  // A character has at most four bytes. A control character (Cc) is taken as a sign of binary data.
-  const text = new TextDecoder()
-    .decode(data.subarray(-4 * maxPreviewChars))
+  // A secret is recognized only by its beginning, so much more is read than shown.
+  const tail = new TextDecoder().decode(data.subarray(-maxRedactedBytes));
+  const text = redact(tail)
+    .slice(-4 * maxPreviewChars)
     .replaceAll(/\s+/g, ' ')
     .trim();
+  // A control character (Cc) is taken as a sign of binary data.
   if (/\p{Cc}/u.test(text)) {
     return '';
   }

@@ -2,7 +2,7 @@ import type { Socket } from '../../base/ports/sockets.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
 import { PostgresDecoder } from './postgres-traffic.ts';
-import { redact, redactHeader } from './redact.ts';
+import { redactHeader, redactMessage } from './redact.ts';
 import { RedisDecoder } from './redis-traffic.ts';
 
 /** The maximum length of a message's text in a trace, in characters. */
@@ -139,7 +139,7 @@ export class TrafficDecoder {
   }
 
   #emit(): void {
-    const text = redact(this.#summary.slice(0, maxRedactedChars));
+    const text = redactMessage(this.#summary.slice(0, maxRedactedChars));
     this.#onMessage(text.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
   }
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { encodeError, encodeInt32, encodeMessage } from '../../../src/simulator/tracing/postgres-messages.ts';
-import { redact } from '../../../src/simulator/tracing/redact.ts';
+import { redactMessage } from '../../../src/simulator/tracing/redact.ts';
 import { TrafficDecoder } from '../../../src/simulator/tracing/traffic.ts';
 
 const stream = [
@@ -130,5 +130,5 @@ it('keeps the keys that explain bugs', () => {
 
 it('redacts a number, and keeps what follows it', () => {
   const rest = '"id":17,"tokens":3,"authorized":false,"url":"http://shop:80/@ann"}';
-  expect(redact(`{"password":73737373,${rest}`)).toBe(`{"password":"[redacted]",${rest}`);
+  expect(redactMessage(`{"password":73737373,${rest}`)).toBe(`{"password":"[redacted]",${rest}`);
 });

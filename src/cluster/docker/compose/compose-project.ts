@@ -6,6 +6,7 @@ import { ChaosError } from '../../../base/errors.ts';
 import { pollUntil } from '../../../base/ports/clock.ts';
 import { realClock } from '../../../base/real/clock.ts';
 import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
+import { noteContainer } from '../../../base/secrets/secrets.ts';
 import { settleAll } from '../../agent/promises.ts';
 import { labelNames } from '../engine.ts';
 import { changeState } from '../retry.ts';
@@ -104,7 +105,8 @@ export async function clientNetworks(
   const attachments = await Promise.all(
     containers.map(async (container) => {
       const { name, id } = container;
-      const { HostConfig, NetworkSettings } = await docker.getContainer(id).inspect();
+      const { Config, HostConfig, NetworkSettings } = await docker.getContainer(id).inspect();
+      noteContainer(Config);
       rejectSharedNamespaces(container, HostConfig);
       const networks = Object.entries(NetworkSettings.Networks);
       if (networks.some(([, { GlobalIPv6Address }]) => GlobalIPv6Address)) {

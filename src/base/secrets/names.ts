@@ -1,0 +1,41 @@
+// Recognizes credentials by the name of their option, variable, header or field.
+
+/** Matches the names of headers, parameters and fields that hold credentials. */
+const secretName = new RegExp(
+  [
+    String.raw`auth(?!ors?\b|ority)|cookie|token|secret|credential|signature|session|jwt|[cx]srf|hmac`,
+    'passw|pass[-_]?(phrase|code)|pwd',
+    '(api|access|private|subscription|app|admin|master|client|license|functions)[-_]?key',
+    // These are so short that they count only as the last word of a name.
+    '(^|[-_.])(sig|pass|pw|sid)$',
+  ].join('|'),
+  'i',
+);
+
+/**
+ * Matches names that look like those of credentials, but whose values are often the clue to a bug.
+ */
+const harmlessName = /idempoten|fenc|(timeout|ttl)([-_]?m?s)?$/i;
+
+/** Matches names that only say where a credential is, or how it is used. */
+const descriptiveName = /(file|path|dir|sock|host|name|mode|method|type)$|^oldpwd$/i;
+
+/** `key` usually names a record, but some APIs take their credential in it. Those are long. */
+const minApiKeyChars = 24;
+
+export function isSecret(name: string, value: string): boolean {
+  if (harmlessName.test(name) || descriptiveName.test(name)) {
+    return false;
+  }
+  // `dbPass` becomes `db-Pass`, which tells it from `bypass`.
+  const words = name.replaceAll(/(?<=[a-z])(?=Pass$)/g, '-');
+  return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
+}
+
+/**
+ * Like `isSecret`, but lets switches and small counts through, such as `auth=off` and `"tokens":3`.
+ */
+export function isSecretSetting(name: string, value: string): boolean {
+  const isCount = /^\d{1,4}$/.test(value) && !/pass|pw|secret/i.test(name);
+  return !isCount && !/^(true|false|null|on|off|none|)$/.test(value) && isSecret(name, value);
+}

@@ -1,0 +1,65 @@
+// Keeps secrets out of a run's history and results. The checkers get the history as it happened, so
+// redaction cannot change a verdict.
+
+import { getOrCreate } from '../base/multimap.ts';
+import { redact, redactData, withSecrets } from '../base/secrets/secrets.ts';
+import type { Results } from '../checker/verdict.ts';
+import type { Operation } from '../history/operation.ts';
+import { type Definitions, systemOf } from './spec/definitions.ts';
+import { machinesOf, type RunSpec } from './spec/run-spec.ts';
+import { noteGivenSecrets } from './spec/secret-options.ts';
+import { modulesOf } from './store/run-folder.ts';
+
+/** Only the user's code can bring secrets into a run. Other runs are spared the search for them. */
+export function mayHaveSecrets(spec: RunSpec): boolean {
+  return Object.values(modulesOf(spec)).some((module) => module !== null);
+}
+
+/** Executes a run with the secrets of its options and environment noted. */
+export function withRunSecrets<Result>(
+  spec: RunSpec,
+  definitions: Definitions,
+  run: () => Promise<Result>,
+): Promise<Result> {
+  if (!mayHaveSecrets(spec)) {
+    return run();
+  }
+  const system = systemOf(spec, definitions);
+  const common = ['raft-chaos', system.name, spec.workload.name, ...machinesOf(spec)];
+  return withSecrets({ declared: system.secrets ?? [], common }, () => {
+    noteGivenSecrets(system, spec.system.options);
+    return run();
+  });
+}
+
+/**
+ * Returns a function that redacts the operations of one history. A stored history may be checked
+ * again, so equal keys and values of clients stay equal, and different ones stay different: they
+ * become `[redacted]#1`, `[redacted]#2` and so on.
+ */
+export function operationRedactor(spec: RunSpec): ((operation: Operation) => Operation) | undefined {
+  if (!mayHaveSecrets(spec)) {
+    return undefined;
+  }
+  const replacements = new Map<string, string>();
+  let count = 0;
+  const redactValue = (text: string): string =>
+    getOrCreate(replacements, text, () => {
+      const replacement = redact(text);
+      return replacement === text ? text : `${replacement}#${++count}`;
+    });
+
+  return (operation) => {
+    const { process, key, value, error } = operation;
+    return {
+      ...operation,
+      ...(key !== undefined && { key: redactData(key, redactValue) }),
+      ...(value !== undefined && { value: redactData(value, process === 'nemesis' ? redact : redactValue) }),
+      ...(error !== undefined && { error: redactData(error) }),
+    };
+  };
+}
+
+export function redactResults(spec: RunSpec, results: Results): Results {
+  return mayHaveSecrets(spec) ? redactData(results) : results;
+}

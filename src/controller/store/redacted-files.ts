@@ -1,0 +1,61 @@
+// Moves the nodes' files into a run's folder, without their secrets.
+
+import { createReadStream, createWriteStream, mkdirSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { writeError } from '../../base/errors.ts';
+import { listFilesRecursive } from '../../base/real/folder-files.ts';
+import { overwriteSecrets, redact, redactData } from '../../base/secrets/secrets.ts';
+import { formatJson, parseJson } from '../../history/formats/json.ts';
+
+/** A file may have no line breaks at all, so longer lines are split. */
+const maxLineBytes = 1 << 24;
+
+/** Logs keep their line numbers, traces stay JSON, and the files in `data/` keep their size. */
+export async function moveRedacted(fromFolder: string, toFolder: string): Promise<void> {
+  try {
+    for (const { path } of listFilesRecursive(fromFolder)) {
+      const copy = join(toFolder, path);
+      mkdirSync(dirname(copy), { recursive: true });
+      await pipeline(redactedChunks(fromFolder, path), createWriteStream(copy));
+    }
+  } catch (error) {
+    throw writeError(error, toFolder);
+  } finally {
+    rmSync(fromFolder, { recursive: true, force: true });
+  }
+}
+
+/** Chunks end at line breaks, which no secret spans. */
+async function* redactedChunks(folder: string, path: string): AsyncGenerator<Buffer> {
+  let rest = Buffer.alloc(0);
+  for await (const chunk of createReadStream(join(folder, path), { highWaterMark: 1 << 20 })) {
+    const bytes = Buffer.concat([rest, chunk]);
+    const end = bytes.length > maxLineBytes ? bytes.length : bytes.lastIndexOf('\n') + 1;
+    yield redactChunk(path, bytes.subarray(0, end));
+    rest = bytes.subarray(end);
+  }
+  yield redactChunk(path, rest);
+}
+
+function redactChunk(path: string, bytes: Buffer): Buffer {
+  if (/^nodes\/[^/]+\/data\//.test(path)) {
+    return Buffer.from(overwriteSecrets(bytes.toString('latin1')), 'latin1');
+  }
+  const text = bytes.toString();
+  const replacement = redact(text);
+  if (replacement === text) {
+    return bytes;
+  }
+  return Buffer.from(/\.jsonl?$/.test(path) ? text.split('\n').map(redactJsonLine).join('\n') : replacement);
+}
+
+function redactJsonLine(line: string): string {
+  const replacement = redact(line);
+  try {
+    return replacement === line ? line : formatJson(redactData(parseJson(line)));
+  } catch {
+    // A node may have been killed in the middle of a line.
+    return replacement;
+  }
+}

@@ -1,0 +1,83 @@
+// A nightly run moves its secret options into the environment before it plans. So its manifest, the
+// names of its tests and its Job have only `[redacted]`, and its batches inherit the values.
+
+import { UsageError } from '../base/errors.ts';
+import { parseOption, parseOptions } from '../base/options.ts';
+import { redacted } from '../base/secrets/shapes.ts';
+import { type RunOptions, systemOptionsType } from '../controller/spec/run-options.ts';
+import { isSecretOption, noteGivenSecrets, variableOfOption } from '../controller/spec/secret-options.ts';
+import { loadSystem } from '../controller/spec/user-module.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import type { SystemOptions } from '../system/tuning.ts';
+import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
+
+type Given = RunOptions['option'];
+
+/**
+ * Returns the arguments of `runNightly` without their secrets. Throws a UsageError if tests differ
+ * in a secret option, because they could not be told apart.
+ */
+export async function withholdSecrets(
+  options: NightlyOptions,
+  defaults: NightlyOptions,
+): Promise<{ readonly options: NightlyOptions; readonly defaults: NightlyOptions }> {
+  const { system, tests = [] } = parseOptions(nightlyOptions, { ...defaults, ...options });
+  const systems: SystemDefinition[] = [];
+  for (const name of new Set([system, ...tests.flatMap((test) => options.system ?? test.system ?? [])])) {
+    systems.push((await loadSystem(name)).definition);
+  }
+
+  const overrides = systemOptionsOf(options.option);
+  const values = new Map<string, string>();
+  const withhold = (given: Given): Given => {
+    const all = systemOptionsOf(given);
+    const names = secretNamesOf(all, systems);
+    for (const name of names) {
+      exportOption(values, name, overrides[name] ?? all[name]!);
+    }
+    return names.length === 0 ? given : { ...all, ...Object.fromEntries(names.map((name) => [name, redacted])) };
+  };
+  const inTest = (test: Matrix): Matrix =>
+    test.option === undefined ? test : { ...test, option: [test.option].flat().map(withhold) };
+  const inLayer = (layer: NightlyOptions): NightlyOptions => ({
+    ...layer,
+    ...(layer.option !== undefined && { option: withhold(layer.option) }),
+    ...(layer.tests !== undefined && { tests: tests.map(inTest) }),
+  });
+  return { options: inLayer(options), defaults: inLayer(defaults) };
+}
+
+/** Returns the options that any of these tests takes from the environment. */
+export function withheldOptionsOf(tests: readonly { readonly options: RunOptions }[]): SystemOptions {
+  const entries = tests.flatMap(({ options }) => Object.entries(systemOptionsOf(options.option)));
+  return Object.fromEntries(entries.filter(([, value]) => value === redacted));
+}
+
+function systemOptionsOf(given: Given): SystemOptions {
+  return parseOption('--option', systemOptionsType, given ?? {});
+}
+
+function secretNamesOf(options: SystemOptions, systems: readonly SystemDefinition[]): readonly string[] {
+  return Object.entries(options).flatMap(([name, value]) => {
+    // A resumed nightly run need not name its system again.
+    const owners = systems.filter((system) => system.options?.[name] !== undefined);
+    const isSecret = (owners.length > 0 ? owners : systems).some((system) => {
+      noteGivenSecrets(system, { [name]: value });
+      return isSecretOption(system, name, value);
+    });
+    return isSecret ? [name] : [];
+  });
+}
+
+function exportOption(exported: Map<string, string>, name: string, value: string): void {
+  if (value === redacted) {
+    return;
+  }
+  if ((exported.get(name) ?? value) !== value) {
+    throw new UsageError('bad-test', `the option ${name} is secret, so all nightly tests must give it the same value`, {
+      remedy: 'Move the secret to an option of its own. If it is none, list the `values` of the option in the system.',
+    });
+  }
+  exported.set(name, value);
+  process.env[variableOfOption(name)] = value;
+}
