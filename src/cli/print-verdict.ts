@@ -15,6 +15,7 @@ import {
   type Results,
 } from '../checker/verdict.ts';
 import type { RunDigest } from '../report/digest.ts';
+import { markSimulated } from '../report/format.ts';
 import type { Terminal } from './terminal.ts';
 
 /** A fact below the checks, such as `['outage', 'from 3 s to 8 s']`. */
@@ -71,7 +72,7 @@ export function printResults(terminal: Terminal, results: Results): void {
 /** Prints the verdict of a run. It is brief, because each fault has had a line of its own. */
 export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const { valid, digest, outages, servers = [] } = run;
-  terminal.printVerdict(valid, valid === true ? digest.activity : headlineOf(run));
+  terminal.printVerdict(valid, markSimulated(valid === true ? digest.activity : headlineOf(run), run.backend));
   printFindings(terminal, run, run.cause);
   printChecks(terminal, run, digest.checks);
 

@@ -87,3 +87,8 @@ function previewDeliveries(value: DeliveriesValue, maxLength: number): string {
   );
   return `${summary}: ${samples[0]}, ${samples[1]}, … ${samples[2]}`;
 }
+
+/** A run may have fallen back to the simulator, and must not be taken for one in containers. */
+export function markSimulated(headline: string, backend: 'docker' | 'sim'): string {
+  return backend === 'sim' ? `${headline} (simulated)` : headline;
+}

@@ -3,6 +3,7 @@ import type { CheckerResult } from '../checker/verdict.ts';
 import { formatNemesis } from '../nemesis/spec.ts';
 import type { Explanation } from '../system/explanation.ts';
 import { findingFacts } from './finding-facts.ts';
+import { markSimulated } from './format.ts';
 import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
 
@@ -24,7 +25,7 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
 
   const runCase: JunitCase = {
     group: test.name,
-    name: 'run',
+    name: markSimulated('run', backend),
     valid: results.valid,
     message: results.summary,
     text: [

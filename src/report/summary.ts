@@ -5,7 +5,7 @@ import { describeImpact, describeOutage } from '../checker/health/outages.ts';
 import { checkMarks, checkOutcome, type Results } from '../checker/verdict.ts';
 import type { Explanation } from '../system/explanation.ts';
 import { describeCause, findingFacts } from './finding-facts.ts';
-import { faultPeriod } from './format.ts';
+import { faultPeriod, markSimulated } from './format.ts';
 import type { RunData } from './input.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from './markdown.ts';
 import { faultId } from './timeline/timeline.ts';
@@ -19,9 +19,9 @@ const maxFaults = 30;
  */
 export function renderSummary(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;
-  const { workload, system } = test.options;
+  const { workload, system, backend } = test.options;
   const parts = [
-    verdictHeading(results.valid, `${workload.name} on ${system.name}`),
+    verdictHeading(results.valid, markSimulated(`${workload.name} on ${system.name}`, backend)),
     ...(results.valid === 'unknown' ? unknownReasons(results, explanations[0]) : []),
     escapeMarkdown(runFacts(run).join(' · ')),
     ...findings(run, explanations),

@@ -28,13 +28,15 @@ describe('raft-chaos run without an engine', () => {
       ];
       const { status, stdout, stderr } = await run(args, noEngine);
       expect(stderr).toContain('falling back to the simulator: cannot connect to the Docker engine');
-      expect(stdout).toMatch(/^VALID/);
+      expect(stdout).toMatch(/^VALID.*\s+\(simulated\)\n/);
       expect(stderr).toContain('simulated nodes');
       expect(status).toBe(0);
       const latest = join(runs, 'latest');
       for (const file of ['test.json', 'history.jsonl', 'results.json', 'report.html', 'junit.xml', 'summary.md']) {
         expect(existsSync(join(latest, file)), file).toBe(true);
       }
+      expect(readFileSync(join(latest, 'summary.md'), 'utf8')).toMatch(/^## .*simulated/);
+      expect(readFileSync(join(latest, 'junit.xml'), 'utf8')).toContain('name="run (simulated)"');
       expect(readFileSync(join(latest, 'nodes', 'n3', 'trace.jsonl'), 'utf8')).toContain('"event":"receive"');
       expect(readFileSync(join(latest, 'nodes', 'n3', 'stdout.log'), 'utf8')).toContain('is ready');
       expect((await runInProcess(['check', latest])).status).toBe(0);
