@@ -18,40 +18,71 @@ inputs:
     description: "If true, each failure gets an issue. The job needs `permissions: { issues: write }`."
     default: "true"
   name:
-    description: The name of the artifact, and the cache key for earlier results. Each nightly run in a workflow needs its own.
+    description: The name of the artifact, and the cache key for earlier results. Each job with a nightly run needs its own. A job's second use of a name gets the suffix -2.
     default: nightly
 
 outputs:
   folder:
     description: The folder of the nightly run, with index.html and nightly.json.
-    value: ${{ steps.nightly.outputs.folder }}
+    value: ${{ steps.report.outputs.folder }}
 
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-      with: { node-version: 24, package-manager-cache: false }
-
-    - name: Install raft-chaos
+    - name: Prepare
+      id: prepare
       shell: bash
-      working-directory: ${{ github.action_path }}
-      run: npm ci && npm run build && npm link
+      env:
+        NAME: ${{ inputs.name }}
+        SHARD: ${{ inputs.shard }}
+      run: bash "$GITHUB_ACTION_PATH/scripts/action/prepare.sh"
 
-    # All shards of a nightly run need the same list of known failures.
+    - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      id: cached
+      if: ${{ steps.prepare.outputs.build-key }}
+      with:
+        path: |
+          ${{ steps.prepare.outputs.home }}/dist
+          ${{ steps.prepare.outputs.home }}/node_modules
+        key: ${{ steps.prepare.outputs.build-key }}-redis
+        restore-keys: ${{ steps.prepare.outputs.build-key }}
+
+    - name: Build raft-chaos
+      id: build
+      if: ${{ steps.prepare.outputs.build-key }}
+      shell: bash
+      env:
+        NODE: ${{ steps.prepare.outputs.node }}
+        KEY: ${{ steps.prepare.outputs.build-key }}
+      run: bash "$GITHUB_ACTION_PATH/scripts/action/build.sh"
+
+    - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      if: ${{ steps.build.outputs.key != steps.cached.outputs.cache-matched-key }}
+      with:
+        path: |
+          ${{ steps.prepare.outputs.home }}/dist
+          ${{ steps.prepare.outputs.home }}/node_modules
+        key: ${{ steps.build.outputs.key }}
+
+    # All shards of a nightly run need the same history and known failures.
     - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: |
-          nightly-runs/history.jsonl
-          nightly-runs/failures.json
-        key: raft-chaos/${{ inputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
-        restore-keys: raft-chaos/${{ inputs.name }}/
+          nightly-runs/${{ steps.prepare.outputs.name }}/history.jsonl
+          nightly-runs/${{ steps.prepare.outputs.name }}/failures.json
+        key: raft-chaos/${{ steps.prepare.outputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
+        restore-keys: raft-chaos/${{ steps.prepare.outputs.name }}/
 
     - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
       if: ${{ inputs.merge == 'true' }}
-      with: { pattern: "${{ inputs.name }}-shard-*", path: shards }
+      with:
+        pattern: ${{ steps.prepare.outputs.name }}-shard-*
+        path: ${{ steps.prepare.outputs.temp }}/shards
 
     - name: Run nightly tests
       id: nightly
+      # The next step decides whether the job fails.
+      continue-on-error: true
       shell: bash
       env:
         RAFT_CHAOS_SYSTEM: ${{ inputs.system }}
@@ -60,47 +91,64 @@ runs:
         RAFT_CHAOS_SHARD: ${{ inputs.shard }}
         # All shards get the same seed, even if they start on different days or one is rerun.
         RAFT_CHAOS_SEED: ${{ github.run_number }}
+        RAFT_CHAOS_NIGHTLY_DIR: nightly-runs/${{ steps.prepare.outputs.name }}
         MERGE: ${{ inputs.merge }}
-        NAME: ${{ inputs.name }}
+        NODE: ${{ steps.prepare.outputs.node }}
+        ACTION_TEMP: ${{ steps.prepare.outputs.temp }}
       run: |
         # Prefer a committed known-failures file. Otherwise, cache one with the history.
-        [ -e raft-chaos.failures.json ] || export RAFT_CHAOS_KNOWN_FAILURES=nightly-runs/failures.json
-        status=0
+        [ -e raft-chaos.failures.json ] || export RAFT_CHAOS_KNOWN_FAILURES="$RAFT_CHAOS_NIGHTLY_DIR/failures.json"
         if [ "$MERGE" = true ]; then
           shopt -s globstar
-          shards=(shards/**/manifest.json)
-          raft-chaos nightly merge "${shards[@]%/manifest.json}" || status=$?
-        else
-          raft-chaos nightly || status=$?
+          shards=("$ACTION_TEMP"/shards/**/manifest.json)
+          set -- merge "${shards[@]%/manifest.json}"
         fi
-        # A status above 2 means that there is no report.
-        [ $status -le 2 ] || exit $status
-        folder=$(echo nightly-runs/*/)
-        echo "folder=${folder%/}" >> "$GITHUB_OUTPUT"
-        echo "artifact=$NAME${RAFT_CHAOS_SHARD:+-shard-${RAFT_CHAOS_SHARD%/*}}" >> "$GITHUB_OUTPUT"
-        # A shard has no verdict: the merge job reports it.
-        [ -z "$RAFT_CHAOS_SHARD" ] || exit 0
-        cat "${folder}summary.md" >> "$GITHUB_STEP_SUMMARY"
-        exit $status
+        # A cancellation signals only the step's own process, so the command must replace the shell.
+        exec "$NODE" "$GITHUB_ACTION_PATH/dist/cli/main.js" nightly "$@"
 
-    - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
-      if: ${{ !cancelled() && steps.nightly.outputs.folder }}
-      with:
-        name: ${{ steps.nightly.outputs.artifact }}
-        path: ${{ steps.nightly.outputs.folder }}
-
-    - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
-      if: ${{ !cancelled() && steps.nightly.outputs.folder && !inputs.shard }}
-      with:
-        path: |
-          nightly-runs/history.jsonl
-          nightly-runs/failures.json
-        key: raft-chaos/${{ inputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
-
-    - name: Report failures as issues
-      if: ${{ !cancelled() && steps.nightly.outputs.folder && !inputs.shard && inputs.issues == 'true' }}
+    # The remaining steps also follow a cancellation, a crash or a kill.
+    - name: Report the verdict
+      id: report
+      if: ${{ always() }}
       shell: bash
       env:
-        FOLDER: ${{ steps.nightly.outputs.folder }}
+        NAME: ${{ steps.prepare.outputs.name }}
+        SHARD: ${{ inputs.shard }}
+        OUTCOME: ${{ steps.nightly.outcome }}
+        ACTION_TEMP: ${{ steps.prepare.outputs.temp }}
+      run: bash "$GITHUB_ACTION_PATH/scripts/action/report.sh"
+
+    - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+      if: ${{ always() && steps.report.outputs.folder }}
+      with:
+        name: ${{ steps.prepare.outputs.artifact }}
+        path: ${{ steps.report.outputs.folder }}
+
+    - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      if: ${{ always() && steps.report.outputs.folder && !inputs.shard }}
+      with:
+        path: |
+          nightly-runs/${{ steps.prepare.outputs.name }}/history.jsonl
+          nightly-runs/${{ steps.prepare.outputs.name }}/failures.json
+        key: raft-chaos/${{ steps.prepare.outputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
+
+    - name: Report failures as issues
+      if: ${{ always() && steps.report.outputs.folder && !inputs.shard && inputs.issues == 'true' }}
+      shell: bash
+      env:
+        NODE: ${{ steps.prepare.outputs.node }}
+        FOLDER: ${{ steps.report.outputs.folder }}
         GITHUB_TOKEN: ${{ github.token }}
-      run: raft-chaos nightly issues "$FOLDER"
+      run: |
+        "$NODE" "$GITHUB_ACTION_PATH/dist/cli/main.js" --config none nightly issues "$FOLDER"
+
+    # The watchdogs, which otherwise do this, may have been killed too.
+    - name: Remove leftover containers
+      if: ${{ always() && steps.report.outputs.cut-short }}
+      # The runner may have no Docker engine.
+      continue-on-error: true
+      shell: bash
+      env:
+        NODE: ${{ steps.prepare.outputs.node }}
+      run: |
+        "$NODE" "$GITHUB_ACTION_PATH/dist/cli/main.js" --config none doctor clean

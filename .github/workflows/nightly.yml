@@ -35,7 +35,7 @@ jobs:
 
   page:
     needs: runs
-    if: ${{ !cancelled() }}
+    if: ${{ always() }}
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions: { contents: read, issues: write }

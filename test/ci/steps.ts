@@ -1,11 +1,14 @@
 import { spawn } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 
-const root = join(import.meta.dirname, '../..');
+export const root = join(import.meta.dirname, '../..');
 
-interface Step {
+export interface Step {
+  readonly id?: string;
+  readonly if?: string;
+  readonly 'continue-on-error'?: boolean;
   readonly name?: string;
   readonly run?: string;
   readonly uses?: string;
@@ -21,6 +24,7 @@ export interface Workflow {
 
 interface Action {
   readonly inputs: Readonly<Record<string, { readonly default?: string }>>;
+  readonly outputs: { readonly folder: { readonly value: string } };
   readonly runs: { readonly steps: readonly Step[] };
 }
 
@@ -52,24 +56,37 @@ export interface FinishedStep {
   readonly summary: string;
 }
 
+export interface RunningStep {
+  readonly pid: number;
+  readonly finished: Promise<FinishedStep>;
+}
+
+export interface User {
+  readonly uid: number;
+  readonly gid: number;
+}
+
 /**
- * Runs a script in `directory` like a GitHub Actions step, with the built `raft-chaos` on the PATH.
+ * Starts a script in `directory` like a step on GitHub, with the built `raft-chaos` on the PATH.
  * Inherited `GITHUB_*` and `RAFT_CHAOS_*` variables are replaced by `environment`.
  */
-export async function runScript(
+export function startScript(
   script: string,
   directory: string,
   environment: Readonly<Record<string, string>>,
-): Promise<FinishedStep> {
+  user?: User,
+): RunningStep {
   const files = join(directory, '.runner');
   mkdirSync(files, { recursive: true });
   const program = `#!/bin/sh\nexec '${process.execPath}' '${root}/dist/cli/main.js' "$@"\n`;
   writeFileSync(join(files, 'raft-chaos'), program, { mode: 0o755 });
   for (const name of ['outputs', 'summary']) {
     writeFileSync(join(files, name), '');
+    chmodSync(join(files, name), 0o666);
   }
   const inherited = Object.entries(process.env).filter(([name]) => !/^(GITHUB|RAFT_CHAOS)_/.test(name));
   const child = spawn('bash', ['--noprofile', '--norc', '-eo', 'pipefail', '-c', script], {
+    ...user,
     cwd: directory,
     env: {
       ...Object.fromEntries(inherited),
@@ -84,40 +101,28 @@ export async function runScript(
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk: Buffer) => output.push(chunk.toString()));
   }
-  const status = await new Promise<number | null>((resolve) => child.on('close', resolve));
+  const closed = new Promise<number | null>((resolve) => child.on('close', resolve));
+  const finished = closed.then((status) => ({ status, output: output.join(''), ...readStepFiles(files) }));
+  return { pid: child.pid!, finished };
+}
+
+function readStepFiles(files: string): Pick<FinishedStep, 'outputs' | 'summary'> {
   const lines = readFileSync(join(files, 'outputs'), 'utf8').split('\n').filter(Boolean);
   return {
-    status,
-    output: output.join(''),
     outputs: Object.fromEntries(lines.map((line) => line.split(/=(.*)/s).slice(0, 2))),
     summary: readFileSync(join(files, 'summary'), 'utf8'),
   };
 }
 
-/**
- * Runs the step with this name. `values` resolves the expressions in its `env`, such as
- * `inputs.shard`.
- */
+/** Runs the script of the step with this name. */
 export function runStep(
   name: string,
   directory: string,
-  values: Readonly<Record<string, string>>,
-  environment: Readonly<Record<string, string>> = {},
+  environment: Readonly<Record<string, string>>,
 ): Promise<FinishedStep> {
-  const { run, env = {} } = steps.find((step) => step.name === name) ?? {};
+  const { run } = steps.find((step) => step.name === name) ?? {};
   if (run === undefined) {
     throw new Error(`no step with a script is named ${name}`);
   }
-  const filled = Object.entries(env).map(([variable, text]) => {
-    const value = text.replace(/\$\{\{ (.*?) \}\}/g, (_, expression: string) => {
-      const input = action.inputs[expression.replace('inputs.', '')];
-      const known = values[expression] ?? (input === undefined ? undefined : (input.default ?? ''));
-      if (known === undefined) {
-        throw new Error(`${name} needs a value for ${expression}`);
-      }
-      return known;
-    });
-    return [variable, value] as const;
-  });
-  return runScript(run, directory, { ...Object.fromEntries(filled), ...environment });
+  return startScript(run, directory, environment).finished;
 }

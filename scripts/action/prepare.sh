@@ -1,0 +1,40 @@
+#!/usr/bin/env bash
+# The first step of action.yml: chooses the Node.js, the names and the cache key of the other steps.
+set -euo pipefail
+cd "$GITHUB_ACTION_PATH"
+
+output() { echo "$1=$2" >>"$GITHUB_OUTPUT"; }
+fail() { echo "::error::$1"; exit 1; }
+
+# The job's packages were installed for its own Node.js, so that one is preferred. The action
+# setup-node would replace it for all later steps of the job.
+check='const [major, minor] = process.versions.node.split(".");
+  major > 20 || (major == 20 && minor >= 19) ? process.execPath : process.exit(1)'
+for candidate in node "${RUNNER_TOOL_CACHE:-}"/node/*/*/bin/node; do
+  node=$("$candidate" -p "$check" 2>/dev/null) && break
+done
+[ -n "$node" ] || fail "raft-chaos needs Node.js 20.19 or newer. Add actions/setup-node before it."
+output node "$node"
+
+# Each use in a job needs its own artifact, history and known failures.
+[[ $NAME =~ ^[[:alnum:]][[:alnum:]\ ._-]*$ ]] || fail "The name may only have letters, digits, spaces and ._-"
+name=$NAME
+suffix=${SHARD:+-shard-${SHARD%/*}}
+uses=1
+while [ -e "$RUNNER_TEMP/raft-chaos/$name$suffix" ]; do
+  name=$NAME-$((++uses))
+done
+temp=$RUNNER_TEMP/raft-chaos/$name$suffix
+mkdir -p "$temp"
+touch "$temp/started"
+output name "$name"
+output artifact "$name$suffix"
+output temp "$temp"
+
+# An earlier use in this job has left its build here. The key is a hash of the sources, because a
+# branch or tag of the action can move.
+output home "$PWD"
+if [ ! -e dist/.build-stamp ]; then
+  hash=$(find package*.json tsconfig*.json scripts src -type f -exec cksum {} + | LC_ALL=C sort | openssl sha256)
+  output build-key "raft-chaos-build/$(uname -s)-$(uname -m)-${hash##* }"
+fi

@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Writes the job summary of action.yml, and fails unless the nightly run was valid. It relies only
+# on files, because the nightly run may have been killed at any moment.
+set -euo pipefail
+
+# The workspace may still have the folders of earlier nightly runs.
+folder=
+for summary in "nightly-runs/$NAME"/*/summary.md; do
+  if [ -n "$ACTION_TEMP" ] && [ "$summary" -nt "$ACTION_TEMP/started" ]; then
+    folder=$(dirname "$summary")
+  fi
+done
+if [ -z "$folder" ]; then
+  echo "## ⚠️ unknown: The nightly run ended before its first test. The job's log says why." >>"$GITHUB_STEP_SUMMARY"
+  exit 1
+fi
+echo "folder=$folder" >>"$GITHUB_OUTPUT"
+
+if ! grep -q '^  "isFinished": true' "$folder/manifest.json"; then
+  echo "cut-short=true" >>"$GITHUB_OUTPUT"
+  echo "::error::The nightly run was cut short. Its report has the results so far."
+  OUTCOME=failure
+elif [ -n "$SHARD" ]; then
+  # The job that merges the shards reports their verdict.
+  exit 0
+fi
+cat "$folder/summary.md" >>"$GITHUB_STEP_SUMMARY"
+[ "$OUTCOME" = success ]

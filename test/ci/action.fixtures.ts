@@ -1,0 +1,32 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import type { NightlyRecord } from '../../src/nightly/nightly-record.ts';
+import type { Repository } from '../../src/nightly/report/issues.ts';
+import type { Job } from './job.ts';
+
+/** One run of two simulated seconds. */
+export const passing = {
+  backend: 'sim',
+  nodes: 3,
+  timeLimit: 2,
+  rate: 50,
+  nemesis: 'partition:shape=isolate-leader:every=1:for=0.9',
+  seed: 5,
+};
+export const failing = { ...passing, bug: 'lost-ack' };
+
+export function configure({ workspace }: Job, nightly: object): void {
+  writeFileSync(join(workspace, 'raft-chaos.config.json'), JSON.stringify({ nightly }));
+}
+
+export function environmentOf({ api, name }: Repository) {
+  return { GITHUB_API_URL: api, GITHUB_REPOSITORY: name };
+}
+
+/** Checks that an artifact has a whole report, and returns its record. */
+export function uploadedRecord({ storage }: Job, name = 'nightly'): NightlyRecord {
+  const folder = storage.artifact(name);
+  expect(readdirSync(folder)).toEqual(expect.arrayContaining(['index.html', 'summary.md', 'junit.xml']));
+  return JSON.parse(readFileSync(join(folder, 'nightly.json'), 'utf8')) as NightlyRecord;
+}
