@@ -159,7 +159,7 @@ export class SwarmTally {
     const unknown = this.notValid
       .filter(({ valid }) => valid === 'unknown')
       .map(({ options }) => options.workload.name);
-    const exempt = this.notValid.filter((run) => this.#drewIrrelevantFaults(run)).length;
+    const exempt = this.excusedSeeds().length;
     if (unknown.length - exempt > maxUnknownRatio * (this.#statuses.length - exempt)) {
       return `more than ${100 * maxUnknownRatio} % of the runs could not be checked`;
     }
@@ -168,6 +168,11 @@ export class SwarmTally {
     const repeated = unknown.filter((name, index) => unknown.indexOf(name) < index);
     const unchecked = repeated.find((name) => !this.#checkedWorkloads.has(name));
     return unchecked === undefined ? null : `no run of the workload ${unchecked} could be checked`;
+  }
+
+  /** The seeds of the unknown runs that do not count towards `unknownReason`. */
+  excusedSeeds(): readonly number[] {
+    return this.notValid.filter((run) => this.#drewIrrelevantFaults(run)).map(({ options }) => options.seed);
   }
 
   /**

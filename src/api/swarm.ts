@@ -41,6 +41,8 @@ export interface SwarmResult extends SwarmCounts {
    * workloads.
    */
   readonly unknownReason: string | null;
+  /** The seeds of the runs that are unknown only because their faults never affect this system. */
+  readonly excusedSeeds: readonly number[];
   readonly warnings: readonly SwarmWarning[];
   /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
   readonly servers: readonly string[];
@@ -99,6 +101,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     interrupted,
     ...tally.counts(),
     unknownReason: tally.unknownReason(),
+    excusedSeeds: tally.excusedSeeds(),
     warnings: tally.warnings(),
     servers: [...tally.servers],
     rareStates,

@@ -266,3 +266,10 @@ function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): bool
   const injection = nemesis.get(operations[0] ?? 0);
   return 'fault' in recordOf(injection?.value);
 }
+
+/** Whether operations succeeded and all checks passed, except perhaps that a fault took effect. */
+export function hasPassedChecks({ checkers }: Pick<Results, 'checkers'>): boolean {
+  return Object.entries(checkers).every(
+    ([name, check]) => check.valid === true || (name === 'guards' && Number(check.stats?.['succeeded']) > 0),
+  );
+}

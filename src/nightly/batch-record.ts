@@ -3,6 +3,7 @@
 
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
+import { hasPassedChecks } from '../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
@@ -60,6 +61,7 @@ export interface SwarmJson {
   readonly interrupted: boolean;
   readonly unknownReason?: string | null;
   readonly situations?: readonly SituationCount[];
+  readonly excusedSeeds?: readonly number[];
   readonly notValid: readonly SwarmRunJson[];
   readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
 }
@@ -69,6 +71,9 @@ interface SwarmRunJson extends Omit<RunSummary, 'test' | 'valid'> {
   readonly valid: Validity | null;
   readonly abortCode?: string | undefined;
 }
+
+/** The reason of a run that passed its checks, but in which no fault took effect. */
+export const noEffectCode = 'no-effect';
 
 type Outcome = Omit<BatchRecord, 'test' | 'index' | 'startedAt' | 'seconds'>;
 
@@ -137,13 +142,14 @@ function summarizeRun(
 }
 
 function summarizeSwarm(
-  { completed, interrupted, notValid, situations, unknownReason, warnings = [] }: SwarmJson,
+  { completed, interrupted, notValid, situations, unknownReason, excusedSeeds, warnings = [] }: SwarmJson,
   { name: test }: Pick<NightlyTest, 'name' | 'workload'>,
   nightlyFolder: string,
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
   const inconclusive = notValid.filter(({ valid }) => valid !== false);
   const listed = [...invalid, ...inconclusive.filter(({ folder }) => folder !== null)];
+  const unknownCodeOf = (seed: number): string => (excusedSeeds?.includes(seed) ? noEffectCode : 'no-verdict');
 
   // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has
   // one in the next.
@@ -167,8 +173,8 @@ function summarizeSwarm(
       findings,
       folder: folder === null ? null : relativePath(nightlyFolder, folder),
     })),
-    inconclusive: inconclusive.map(({ valid, abortCode, summary }) => ({
-      code: abortCode ?? (valid === null ? 'simulation-failed' : 'no-verdict'),
+    inconclusive: inconclusive.map(({ seed, valid, abortCode, summary }) => ({
+      code: abortCode ?? (valid === null ? 'simulation-failed' : unknownCodeOf(seed)),
       sentence: summary,
       remedy: null,
       runs: 1,
@@ -182,9 +188,12 @@ function summarizeSwarm(
 }
 
 function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] {
-  const { error, summary = '', stats } = result;
+  const { error, summary = '', stats, faults = [], checkers = {} } = result;
   if (error !== undefined) {
     return { code: error.code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
+  }
+  if (faults.length > 0 && !faults.some(({ effective }) => effective) && hasPassedChecks({ checkers })) {
+    return { code: noEffectCode, sentence: summary, remedy: null, runs: 1 };
   }
   if (!isOverloaded(result)) {
     return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };

@@ -120,7 +120,8 @@ function findOnset(
   const earlier = pastRuns.filter(({ id }) => id !== current.id);
   const firstIndex = earlier.findIndex(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
   const isNew = firstIndex < 0;
-  const lastGood = isNew ? earlier.at(-1) : earlier[firstIndex - 1];
+  // A nightly run that was cut short, or could not run its tests, does not clear its commit.
+  const lastGood = (isNew ? earlier : earlier.slice(0, firstIndex)).findLast(({ valid }) => valid !== 'unknown');
   return {
     firstSeen: refOf(isNew ? current : earlier[firstIndex]!),
     lastGood: lastGood === undefined ? null : refOf(lastGood),

@@ -122,7 +122,7 @@ export function readNightly(folder: string): StoredNightly {
 
 /**
  * Keeps only the latest record of each batch. A batch has several records if it was interrupted and
- * then repeated.
+ * then repeated, or if it has failed and was then investigated.
  */
 export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
   const latest = new Map<string, BatchRecord>();

@@ -39,11 +39,16 @@ export async function createManifest(request: ManifestRequest, context: Context)
   const start = describeStart();
 
   const { tests, obstacles } = await planTests(request, context);
-  for (const obstacle of obstacles) {
-    loggerOf(context, 'warning')(obstacle);
-  }
   if (tests.length > 0 || isJob(values)) {
     requireRunnableTest(tests, values);
+  }
+  // Other tests that get no turn go first in the next nightly run, but these would never run.
+  const tooLong = tests.filter((test) => estimateDurationMs({ test }) > values.budgetMs);
+  if (tooLong.length > 0) {
+    obstacles.push(`The budget is too short for ${plural(tooLong.length, 'test')} in containers.`);
+  }
+  for (const obstacle of obstacles) {
+    loggerOf(context, 'warning')(obstacle);
   }
 
   const args = argsOf(nightlyOptions, parseOptions(nightlyOptions, options));
@@ -77,8 +82,8 @@ async function planTests(request: ManifestRequest, context: Context) {
   };
   const wanted = [...(await regressionTests(request, plan, context)), ...(await expandTests(values.tests, plan))];
 
-  const inDocker = wanted.filter((test) => needsEngine(test, values));
-  const problem = inDocker.length === 0 ? null : await engineProblemOf(values);
+  const wantsEngine = wanted.some((test) => needsEngine(test, values));
+  const problem = wantsEngine ? await engineProblemOf(values) : null;
   if (problem === null) {
     return { tests: wanted, obstacles: [...obstacles] };
   }
@@ -88,7 +93,7 @@ async function planTests(request: ManifestRequest, context: Context) {
   const possible = [...wanted, ...substitutes].filter((test) => !needsEngine(test, values));
   const tests = [...new Map(possible.map((test) => [test.name, test])).values()];
   const remedy = tests.length > 0 ? 'To only simulate, use --backend sim.' : 'Run `raft-chaos doctor`.';
-  return { tests, obstacles: [`${plural(inDocker.length, 'test')} cannot run: ${problem}. ${remedy}`, ...obstacles] };
+  return { tests, obstacles: [`The tests in Docker cannot run: ${problem}. ${remedy}`, ...obstacles] };
 }
 
 function needsEngine({ backend, options }: TestCase, values: NightlyValues): boolean {

@@ -145,6 +145,15 @@ export async function executeBatches(
   emit({ type: 'log', message: `${plural(tests.length, 'test')} until ${until}: ${nightly.folder}` });
 
   let writeError: unknown = null;
+  const store = (batch: BatchRecord): void => {
+    try {
+      appendBatch(nightly.folder, batch);
+      onStored?.(dedupeBatches([...batches, batch]));
+    } catch (thrown) {
+      writeError ??= thrown;
+      interrupt.request();
+    }
+  };
   await executeSchedule({
     scheduler,
     folder: nightly.folder,
@@ -152,17 +161,17 @@ export async function executeBatches(
     parallel,
     interrupt,
     execute: (options, timeoutMs) => executeBatch(options, { interrupt, timeoutMs }),
-    investigate: (batch) => investigate(batch, { nightly, earlier: batches, deadlineMs, interrupt }),
+    investigate: (batch) => {
+      // A kill during the shrinking must not lose the failure.
+      if (batch.invalid > 0) {
+        store(batch);
+      }
+      return investigate(batch, { nightly, earlier: batches, deadlineMs, interrupt });
+    },
     onBatch: (batch) => {
       emit({ type: 'batch', batch });
+      store(batch);
       batches.push(batch);
-      try {
-        appendBatch(nightly.folder, batch);
-        onStored?.(dedupeBatches(batches));
-      } catch (thrown) {
-        writeError ??= thrown;
-        interrupt.request();
-      }
     },
   });
 

@@ -11,7 +11,7 @@ import { present } from '../base/assert.ts';
 import { seededRandom } from '../base/random.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import type { Situation } from '../search/swarm/situations.ts';
-import type { BatchRecord } from './batch-record.ts';
+import { type BatchRecord, noEffectCode } from './batch-record.ts';
 import type { NightlyTest } from './nightly-record.ts';
 import { type Turn, type TurnOrder, turnAt } from './turns.ts';
 
@@ -70,7 +70,7 @@ const rateSampleSize = 20;
  * A test is abandoned after this many consecutive runs that had no verdict, for example because the
  * machine was overloaded.
  */
-const maxInconclusiveStreak = 3;
+export const maxInconclusiveStreak = 3;
 
 interface TestProgress {
   /** The indexes of this test's batches that have been started. */
@@ -138,12 +138,14 @@ export class BatchScheduler {
    * Records a batch's results. The batch may have been executed by this process or by an earlier
    * one.
    */
-  recordResult({ test, index, valid, invalid }: BatchRecord): void {
+  recordResult({ test, index, valid, invalid, inconclusive }: BatchRecord): void {
     const progress = present(this.#progress.get(test), 'the batch belongs to an unknown test');
     progress.started.add(index);
     progress.checked += valid + invalid;
     progress.invalid += invalid;
-    progress.inconclusiveStreak = valid + invalid === 0 ? progress.inconclusiveStreak + 1 : 0;
+    // The next scenario has other faults, which may well have an effect.
+    const hasWorked = valid + invalid > 0 || inconclusive.some(({ code }) => code === noEffectCode);
+    progress.inconclusiveStreak = hasWorked ? 0 : progress.inconclusiveStreak + 1;
   }
 
   #progressOf({ name }: TestCase): TestProgress {

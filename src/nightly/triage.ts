@@ -25,6 +25,7 @@ import type {
 import { countRuns, formatTurn } from './recent-nightlies.ts';
 import type { TestCase } from './scheduler.ts';
 import { groupByCause } from './symptoms.ts';
+import { describeAbandoned, excuseRuns } from './unchecked-runs.ts';
 
 /** The properties of a nightly run that do not depend on its runs. */
 export interface NightlyMetadata
@@ -48,9 +49,10 @@ export interface NightlyMetadata
 export function triage(
   metadata: NightlyMetadata,
   testCases: readonly TestCase[],
-  batches: readonly BatchRecord[],
+  allBatches: readonly BatchRecord[],
   pastRuns: readonly PastNightly[],
 ): NightlyRecord {
+  const { batches, excused } = excuseRuns(testCases, allBatches);
   const tests = testCases
     .map((test) => summarizeTest(test, batches))
     .filter(({ counts }) => counts.valid + counts.invalid + counts.inconclusive > 0);
@@ -67,11 +69,12 @@ export function triage(
 
   // Valid tests do not make up for what is missing.
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
-  const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
+  const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests, excused.get(test.name)));
   const isSwarm = testCases.some(({ swarmSize }) => swarmSize);
   const isUnknownSwarm = isSwarm && batches.every(({ unknownReason }) => unknownReason);
   const unknownSwarm = isUnknownSwarm ? [asSentence(batches[0]?.unknownReason ?? 'the swarm did not run')] : [];
-  const gaps = [...describeGaps(metadata), ...swarmGaps, ...unknownSwarm];
+  const abandoned = new Set(testCases.flatMap((test) => describeAbandoned(test, allBatches)));
+  const gaps = [...describeGaps(metadata), ...abandoned, ...swarmGaps, ...unknownSwarm];
   const isIncomplete = gaps.length > 0;
 
   // The reason for the verdict comes first.
@@ -82,6 +85,7 @@ export function triage(
     ...(skippedTests.length > 0 ? [`${plural(skippedTests.length, 'test')} did not run`] : []),
     ...describeUncovered(coverage),
     ...tests.flatMap((test) => describeUnchecked(test, batches)),
+    ...[...excused].map(([name, runs]) => `not counted: ${plural(runs, 'run')} whose faults had no effect (${name})`),
     ...new Set(batches.flatMap((batch) => batch.warnings ?? [])),
   ];
 
@@ -253,12 +257,17 @@ function describeGaps({
 }
 
 /** A swarm must run all its seeds, and check nearly all of them. */
-function describeSwarmGap({ name, swarmSize }: TestCase, tests: readonly NightlyTest[]): readonly string[] {
+function describeSwarmGap(
+  { name, swarmSize }: TestCase,
+  tests: readonly NightlyTest[],
+  excused = 0,
+): readonly string[] {
   if (swarmSize === undefined) {
     return [];
   }
   const { valid, invalid, inconclusive } = sumCounts(tests.filter((test) => test.name === name));
-  const isChecked = valid + invalid + inconclusive >= swarmSize && inconclusive <= maxUnknownRatio * swarmSize;
+  const required = swarmSize - excused;
+  const isChecked = valid + invalid + inconclusive >= required && inconclusive <= maxUnknownRatio * required;
   return isChecked ? [] : [`Only ${formatCount(valid + invalid)} of ${plural(swarmSize, 'seed')} were checked.`];
 }
 

@@ -16,7 +16,7 @@ describe.skipIf(!(await needsDocker()))('the action with Docker', () => {
     await lockClean();
     const { docker } = await connectEngine();
     const job = new Job();
-    configure(job, { tests: [{ ...passing, backend: 'docker', timeLimit: 120 }] });
+    configure(job, { budget: '10m', tests: [{ ...passing, backend: 'docker', timeLimit: 120 }] });
     const finished = job.use({ issues: 'false' });
 
     const findRun = async () => {

@@ -16,8 +16,9 @@ export const passing = {
 };
 export const failing = { ...passing, bug: 'lost-ack' };
 
+/** The default budget is short, because shrinking takes up to a quarter of it. */
 export function configure({ workspace }: Job, nightly: object): void {
-  writeFileSync(join(workspace, 'raft-chaos.config.json'), JSON.stringify({ nightly }));
+  writeFileSync(join(workspace, 'raft-chaos.config.json'), JSON.stringify({ nightly: { budget: 40, ...nightly } }));
 }
 
 export function environmentOf({ api, name }: Repository) {

@@ -36,7 +36,7 @@ describe('--dry-run', () => {
   });
 
   it('warns of tests that need Docker', async () => {
-    expect((await dryRun('nightly --tests [{"backend":["sim","docker"]}]')).stderr).toContain('1 test cannot run');
+    expect((await dryRun('nightly --tests [{"backend":["sim","docker"]}]')).stderr).toContain('no Docker engine');
   });
 
   it.each([

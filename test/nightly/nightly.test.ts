@@ -379,12 +379,17 @@ describe('triage', () => {
 
   it('finds the first nightly run with a failure, even if its kind has changed', () => {
     const earlier = (id: string, fingerprints: readonly string[]): PastNightly => ({
-      ...toPastNightly(nightlyWith([])),
+      ...toPastNightly(nightlyWith([batch('a', 1, [])])),
       id,
       commit: `c${id}`,
       groups: fingerprints.map((fingerprint) => ({ fingerprint, failed: 1, runs: 9 })),
     });
-    const past = [earlier('0', []), earlier('1', []), earlier('2', ['redis: stale-read'])];
+    const past = [
+      earlier('0', []),
+      earlier('1', []),
+      { ...earlier('killed', []), valid: 'unknown' as const },
+      earlier('2', ['redis: stale-read']),
+    ];
     const { groups } = nightlyWith([batch('a', 7, [failure('a', 1, 'lost', 'stale-read')])], past);
     expect(groups[0]).toMatchObject({
       fingerprint: 'redis: stale-read',
@@ -422,6 +427,40 @@ describe('triage', () => {
     expect(summaryOf([batch('a', 3, [])])).toMatchSnapshot();
     expect(summaryOf([])).toMatchSnapshot();
     expect(triage({ ...metadata, wasInterrupted: true }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
+  });
+
+  it('is unknown if a test stops working, however often it has passed', () => {
+    const error = { code: 'no-engine', message: 'Docker is gone' };
+    const broken = batch('a', 0, [], summarizeBatch({ error }, test('a'), ''));
+    expect(nightlyWith([batch('a', 9, []), broken, broken]).valid).toBe(true);
+    expect(nightlyWith([batch('a', 9, []), broken, broken, broken])).toMatchObject({
+      valid: 'unknown',
+      summary: expect.stringMatching(/^[^.]*Docker is gone/),
+    });
+  });
+
+  const idleFault = {
+    nemesis: 'partition',
+    description: '',
+    startTime: 0,
+    effective: false,
+    evidence: '',
+    operations: [],
+  };
+  const guards = { valid: 'unknown', reason: '', anomalies: [], stats: { succeeded: 9 } } as const;
+  const idleRun = { ...failure('a', 1), valid: 'unknown' } as const;
+  it.each([
+    ['in Docker', { valid: 'unknown', faults: [idleFault], checkers: { guards } }],
+    ['in a swarm', { completed: 1, interrupted: false, notValid: [idleRun], excusedSeeds: [1] }],
+  ] as const)('only warns of faults without an effect %s, unless they were chosen or all', (_, result) => {
+    const idle = [1, 2, 3].map(() => batch('a', 0, [], summarizeBatch(result, test('a'), '')));
+    const batches = [batch('a', 1, []), ...idle];
+    expect(triage(metadata, [test('a', { swarmSize: 4 })], batches, [])).toMatchObject({
+      valid: true,
+      warnings: [expect.stringContaining('3 runs')],
+    });
+    expect(triage(metadata, [test('a', { options: { nemesis: 'partition' } })], batches, []).valid).toBe('unknown');
+    expect(nightlyWith(idle).valid).toBe('unknown');
   });
 
   it('lists missing shards', () => {

@@ -1,6 +1,7 @@
 // The task that a swarm sends to the pool. It returns a summary, because sending each history back
 // to the main process would be costly.
 
+import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
@@ -77,9 +78,7 @@ export default async function executeSwarmTask(
     operations: withHistory ? operations : undefined,
     warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...skippedFeatures(operations)],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
-    hasPassedChecks: Object.entries(results.checkers).every(
-      ([name, check]) => check.valid === true || (name === 'guards' && Number(check.stats?.['succeeded']) > 0),
-    ),
+    hasPassedChecks: hasPassedChecks(results),
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),
     findings: summarizeFindings(results),
