@@ -444,7 +444,7 @@ describe('triage', () => {
     description: '',
     startTime: 0,
     effective: false,
-    evidence: '',
+    evidence: [],
     operations: [],
   };
   const guards = { valid: 'unknown', reason: '', anomalies: [], stats: { succeeded: 9 } } as const;
