@@ -49,6 +49,11 @@ const timeSlices = 4;
 /** The time in which a batch of simulations can start its processes and finish some runs. */
 const minSimBatchMs = 5000;
 
+/** The rest of a budget is for the last runs to stop, and for their reports. */
+export function usableMs(budgetMs: number): number {
+  return budgetMs - Math.min(0.02 * budgetMs, 15_000);
+}
+
 /** Executes runs until time is up, no work remains, or the nightly run is interrupted. */
 export async function executeSchedule(execution: NightlyExecution): Promise<void> {
   let unfinished: readonly BackendState[] = [

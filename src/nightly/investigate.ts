@@ -8,13 +8,14 @@ import { callInSubprocess } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
 import { visibleFinding } from './failure-groups.ts';
 import type { StoredNightly } from './folder.ts';
-import type { RunSummary } from './nightly-record.ts';
+import type { PastNightly, RunSummary } from './nightly-record.ts';
 import { bySymptom, groupByCause } from './symptoms.ts';
 
 interface Investigation {
   readonly nightly: StoredNightly;
   /** The batches that have been recorded. */
   readonly earlier: readonly BatchRecord[];
+  readonly pastRuns: readonly PastNightly[];
   readonly deadlineMs: number;
   readonly interrupt: Interrupt;
 }
@@ -36,7 +37,7 @@ export async function investigate(batch: BatchRecord, investigation: Investigati
 
   // Grouping with the earlier runs shows which failures have been shrunk already.
   const allRuns = [...investigation.earlier.flatMap((earlier) => earlier.runs), ...runs];
-  for (const group of groupByCause(allRuns, manifest.tests)) {
+  for (const group of groupByCause(allRuns, manifest.tests, investigation.pastRuns)) {
     // The most frequent symptom names the failure, so its example must have that one.
     const [, typical] = bySymptom(group)[0]!;
     const stored = runs.filter((candidate) => candidate.folder !== null && typical.includes(candidate));

@@ -32,8 +32,8 @@ export function updateKnownFailures(
   const ref: NightlyRef = { id: current.id, startedAt: current.startedAt, commit: current.commit };
   const recurring = groups.flatMap((group) => toKnownFailure(group, ref, known) ?? []);
 
-  // If this nightly run has listed a failure that it no longer has, later runs have regrouped it.
   const symptoms = groups.flatMap((group) => group.symptoms.map(({ name }) => `${group.system}: ${name}`));
+  // If this nightly run has listed a failure that it no longer has, later runs have regrouped it.
   const absent = known
     .filter(({ firstSeen }) => firstSeen.id !== current.id)
     .filter(({ fingerprint }) => !recurring.some((failure) => failure.fingerprint === fingerprint))

@@ -14,7 +14,7 @@ import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { loadSystem } from '../controller/spec/user-module.ts';
 import { versions } from '../controller/versions.ts';
 import { canBeSimulated, canRunInDocker, isKubernetesPods } from '../system/definition.ts';
-import { estimateDurationMs } from './execute.ts';
+import { estimateDurationMs, usableMs } from './execute.ts';
 import type { NightlyManifest } from './folder.ts';
 import { regressionTestName } from './known-failures.ts';
 import type { KnownFailure } from './nightly-record.ts';
@@ -131,9 +131,9 @@ function requireRunnableTest(tests: readonly TestCase[], values: NightlyValues):
   }
 
   const minMs = Math.min(...tests.map((test) => estimateDurationMs({ test })));
-  if (values.budgetMs < minMs) {
+  if (usableMs(values.budgetMs) < minMs) {
     throw new UsageError('bad-option', `--budget ${values.budgetMs / 1000} is too short for a single run`, {
-      remedy: `The shortest test needs ${Math.ceil(minMs / 1000)} s. Raise the budget, or in containers lower --time-limit.`,
+      remedy: `The shortest test needs over ${Math.ceil(minMs / 1000)} s. Raise the budget, or in containers lower --time-limit.`,
     });
   }
 }

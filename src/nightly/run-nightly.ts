@@ -10,6 +10,7 @@
 // be split into shards that run on several machines and are merged.
 
 import { isDeepStrictEqual } from 'node:util';
+import { type PastNightly } from './nightly-record.ts';
 import { loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
@@ -17,7 +18,7 @@ import { argsOf, parseOptions, withDefaults } from '../base/options.ts';
 import { revealOptions } from '../controller/spec/secret-options.ts';
 import { executeBatch } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
-import { executeSchedule } from './execute.ts';
+import { executeSchedule, usableMs } from './execute.ts';
 import { finalizeNightly, type NightlyResult } from './finalize.ts';
 import {
   appendBatch,
@@ -35,7 +36,7 @@ import { investigate } from './investigate.ts';
 import { readKnownFailures } from './known-failures.ts';
 import { createManifest } from './manifest.ts';
 import { type NightlyOptions, nightlyOptions } from './options.ts';
-import { checkWritable } from './past-nightlies.ts';
+import { checkWritable, readPastNightlies } from './past-nightlies.ts';
 import type { NightlyContext } from './progress.ts';
 import { BatchScheduler } from './scheduler.ts';
 import { withheldOptionsOf, withholdSecrets } from './secret-options.ts';
@@ -84,7 +85,8 @@ export async function runNightly(
     };
     checkpoint(nightly.batches);
 
-    const batches = await executeBatches(nightly, values.parallel ?? null, context, checkpoint);
+    const pastRuns = readPastNightlies(nightlyDir).filter(({ id }) => id !== manifest.id);
+    const batches = await executeBatches(nightly, values.parallel ?? null, context, { pastRuns, onStored: checkpoint });
     const wasInterrupted = context.interrupt.requested;
     const isComplete = !wasInterrupted && manifest.shard.count === 1;
     const result = finalizeNightly({ ...nightly, batches }, { isComplete, wasInterrupted }, values, context);
@@ -127,7 +129,7 @@ export async function executeBatches(
   nightly: StoredNightly,
   parallel: number | null,
   { interrupt, emit }: NightlyContext,
-  onStored?: (batches: readonly BatchRecord[]) => void,
+  { pastRuns = [], onStored }: { pastRuns?: readonly PastNightly[]; onStored?: (batches: readonly BatchRecord[]) => void } = {},
 ): Promise<readonly BatchRecord[]> {
   const { tests, seed, runsPerTest, shard, budgetMs } = nightly.manifest;
   const scheduler = new BatchScheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard);
@@ -140,7 +142,7 @@ export async function executeBatches(
     }
   }
 
-  const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
+  const deadlineMs = Date.now() + usableMs(budgetMs) - timeUsedMs(batches);
   const until = new Date(deadlineMs).toLocaleTimeString();
   emit({ type: 'log', message: `${plural(tests.length, 'test')} until ${until}: ${nightly.folder}` });
 
@@ -166,7 +168,7 @@ export async function executeBatches(
       if (batch.invalid > 0) {
         store(batch);
       }
-      return investigate(batch, { nightly, earlier: batches, deadlineMs, interrupt });
+      return investigate(batch, { nightly, earlier: batches, pastRuns, deadlineMs, interrupt });
     },
     onBatch: (batch) => {
       emit({ type: 'batch', batch });

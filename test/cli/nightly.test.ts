@@ -25,7 +25,7 @@ describe('a budget too short for a single run', () => {
     ]);
     expect(status).toBe(254);
     expect(stderr).toContain('--budget 2 is too short');
-    expect(stderr).toContain('needs 5 s');
+    expect(stderr).toContain('needs over 5 s');
     expect(existsSync('never')).toBe(false);
   });
 });
