@@ -37,8 +37,11 @@ interface ManifestRequest {
 export async function createManifest(request: ManifestRequest, context: Context): Promise<NightlyManifest> {
   const { options, defaults, values } = request;
   const start = describeStart();
+  // The default seed is today's date, so the machines of one nightly run get the same seed without
+  // coordinating.
+  const seed = values.seed ?? Number(start.startedAt.slice(0, 10).replaceAll('-', ''));
 
-  const { tests, obstacles } = await planTests(request, context);
+  const { tests, obstacles } = await planTests(request, seed, context);
   if (tests.length > 0 || isJob(values)) {
     requireRunnableTest(tests, values);
   }
@@ -56,9 +59,7 @@ export async function createManifest(request: ManifestRequest, context: Context)
     ...start,
     commit: currentCommit(),
     command: ['raft-chaos nightly', ...args.map(shellQuote)].join(' '),
-    // The default seed is today's date, so the machines of one nightly run get the same seed
-    // without coordinating.
-    seed: values.seed ?? Number(start.startedAt.slice(0, 10).replaceAll('-', '')),
+    seed,
     runsPerTest: values.seeds ?? null,
     missingShards: [],
     shard: values.shard,
@@ -70,12 +71,13 @@ export async function createManifest(request: ManifestRequest, context: Context)
 }
 
 /** Lists the tests that can run here, and the reasons why others cannot. */
-async function planTests(request: ManifestRequest, context: Context) {
+async function planTests(request: ManifestRequest, seed: number, context: Context) {
   const { options, defaults, values } = request;
   const obstacles = new Set<string>();
   const plan: PlanContext = {
     defaults: pickRunOptions(defaults, values),
     overrides: pickRunOptions(options, values),
+    nightlySeed: isJob(values) ? undefined : seed,
     pastRuns: readPastNightlies(values.nightlyDir),
     hasDocker: await wantsContainers(values),
     onUnavailable: ({ message }) => obstacles.add(`Some tests cannot run: ${message}.`),

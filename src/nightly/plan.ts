@@ -21,6 +21,7 @@ import { canBeSimulated } from '../system/definition.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
 import { plannedSituations, swarmSituations } from './coverage.ts';
 import type { PastNightly } from './nightly-record.ts';
+import { findOpeningSeed } from './opening-seed.ts';
 import type { Matrix } from './options.ts';
 import { countRecentRuns } from './recent-nightlies.ts';
 import type { TestCase } from './scheduler.ts';
@@ -38,9 +39,11 @@ export interface PlanContext {
   readonly onUnavailable: (reason: ChaosError) => void;
   /** Earlier nightly runs, oldest first. */
   readonly pastRuns?: readonly PastNightly[];
+  /** Absent for a Job, whose pods may choose it. */
+  readonly nightlySeed?: number | undefined;
 }
 
-interface TestContext extends Pick<PlanContext, 'hasDocker' | 'pastRuns'> {
+interface TestContext extends Pick<PlanContext, 'hasDocker' | 'pastRuns' | 'nightlySeed'> {
   /** The backends of the default tests. Absent if the user has listed the tests. */
   readonly defaultBackends?: readonly Backend[] | undefined;
 }
@@ -124,7 +127,7 @@ export async function createTestIfAvailable(
 /** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */
 export async function createTestCase(
   options: RunOptions,
-  { hasDocker, pastRuns = [], defaultBackends }: TestContext,
+  { hasDocker, pastRuns = [], nightlySeed, defaultBackends }: TestContext,
 ): Promise<TestCase> {
   const values = parseOptions(runOptions, options);
   const loaded = await loadRequest(values);
@@ -161,7 +164,9 @@ export async function createTestCase(
     return test;
   }
   if (backend === 'sim') {
-    return { ...test, planned: swarmSituations(request, example, workloads) };
+    const planned = swarmSituations(request, example, workloads);
+    const hasOpening = defaultBackends !== undefined && nightlySeed !== undefined;
+    return { ...test, planned, openingSeed: hasOpening ? findOpeningSeed(request, planned, nightlySeed) : undefined };
   }
 
   const hasSwarm = defaultBackends?.includes('sim') ?? false;

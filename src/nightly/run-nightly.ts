@@ -10,7 +10,6 @@
 // be split into shards that run on several machines and are merged.
 
 import { isDeepStrictEqual } from 'node:util';
-import { type PastNightly } from './nightly-record.ts';
 import { loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
@@ -35,6 +34,7 @@ import {
 import { investigate } from './investigate.ts';
 import { readKnownFailures } from './known-failures.ts';
 import { createManifest } from './manifest.ts';
+import type { PastNightly } from './nightly-record.ts';
 import { type NightlyOptions, nightlyOptions } from './options.ts';
 import { checkWritable, readPastNightlies } from './past-nightlies.ts';
 import type { NightlyContext } from './progress.ts';
@@ -129,7 +129,10 @@ export async function executeBatches(
   nightly: StoredNightly,
   parallel: number | null,
   { interrupt, emit }: NightlyContext,
-  { pastRuns = [], onStored }: { pastRuns?: readonly PastNightly[]; onStored?: (batches: readonly BatchRecord[]) => void } = {},
+  {
+    pastRuns = [],
+    onStored,
+  }: { pastRuns?: readonly PastNightly[]; onStored?: (batches: readonly BatchRecord[]) => void } = {},
 ): Promise<readonly BatchRecord[]> {
   const { tests, seed, runsPerTest, shard, budgetMs } = nightly.manifest;
   const scheduler = new BatchScheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard);

@@ -22,6 +22,8 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'turns' | 'recove
   readonly timeLimitMs: number;
   /** The workload and scenario of each batch. Absent for swarms and known failures. */
   readonly turns?: TurnOrder;
+  /** The first seed of a swarm's first batch, if it was chosen for its faults. */
+  readonly openingSeed?: number | undefined;
   /** The situations that its runs should reach. */
   readonly planned?: readonly Situation[];
   /** The number of its runs in recent nightly runs. */
@@ -60,7 +62,7 @@ const simBatchSize = 200;
  * The size of a simulated test's first batch if only time limits its runs. It is small, so that
  * every test runs even on a short budget.
  */
-const firstSimBatchSize = 20;
+export const firstSimBatchSize = 20;
 /**
  * A test that has failed is repeated until it has this many checked runs. That is enough for a
  * rough failure rate, for example to tell 50% from 20%.
@@ -208,7 +210,8 @@ export class BatchScheduler {
       const round = Math.floor(baseSeed / turns.slotCount) + index;
       return { test, index, runs, turn, firstSeed: round * turns.slotCount + turn.slot };
     }
-    return { test, index, runs, firstSeed: test.seed ?? (baseSeed + index * runs) % 2 ** 32 };
+    const openingSeed = index === 0 ? test.openingSeed : undefined;
+    return { test, index, runs, firstSeed: test.seed ?? openingSeed ?? (baseSeed + index * runs) % 2 ** 32 };
   }
 }
 

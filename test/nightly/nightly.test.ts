@@ -323,7 +323,10 @@ describe('triage', () => {
   it('does not count a failure as fixed while it is a symptom of another', () => {
     const known = updateKnownFailures([], nightlyOf([['lost']]), { isComplete: true }).failures;
     const runs = ['one-vote', 'one-vote', 'lost'].map((kind, seed) => failure('a', seed, kind));
-    const fingerprintsAfter = (id: string) => updateKnownFailures(known, { ...nightlyWith([batch('a', 9000, runs)]), id }, { isComplete: true }).failures.map(({ fingerprint }) => fingerprint);
+    const fingerprintsAfter = (id: string) =>
+      updateKnownFailures(known, { ...nightlyWith([batch('a', 9000, runs)]), id }, { isComplete: true }).failures.map(
+        ({ fingerprint }) => fingerprint,
+      );
     expect(fingerprintsAfter('4')).toEqual(['redis: one-vote', 'redis: lost']);
     // Within one nightly run, the failure has only changed its name.
     expect(fingerprintsAfter(metadata.id)).toEqual(['redis: one-vote']);

@@ -8,6 +8,7 @@ import type { PastNightly } from '../../src/nightly/nightly-record.ts';
 import { expandTests } from '../../src/nightly/plan.ts';
 import { type Batch, BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
 import { toPastNightly } from '../../src/nightly/triage.ts';
+import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { passingNightly } from './report/fixtures.ts';
 
 const etcd = { system: 'systems/etcd.ts' };
@@ -18,6 +19,7 @@ function plan(overrides: RunOptions, pastRuns: readonly PastNightly[] = []): Pro
     overrides,
     hasDocker: true,
     pastRuns,
+    nightlySeed: overrides.backend === 'sim' ? 7 : undefined,
     onUnavailable: () => expect.unreachable(),
   });
 }
@@ -45,6 +47,17 @@ describe('the default plan', () => {
       { backend: 'docker', workload: null },
       { backend: 'sim', workload: null },
     ]);
+  });
+
+  it('has every fault in the first batch of its swarm', async () => {
+    const tests = await plan({ backend: 'sim' });
+    const { firstSeed, runs } = new BatchScheduler(tests, 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 }).next(
+      'sim',
+      () => true,
+    )!;
+    const request = { ...(await loadRequest({})), backend: 'sim' } as const;
+    const nemeses = Array.from({ length: runs }, (_, offset) => drawSpec(request, firstSeed + offset).nemeses);
+    expect(new Set(nemeses.flat().map(({ name }) => name))).toEqual(plannedOf(tests, 'fault'));
   });
 
   it('gives every fault and workload a turn in ten minutes without simulations', async () => {
