@@ -94,10 +94,10 @@ function childrenOf(parent: number) {
 
 /** The findings that do not depend on the time. */
 function findingsOf(document: string) {
-  const { valid, summary, tests: made, groups } = JSON.parse(document) as NightlyRecord;
+  const { valid, coverage, tests: made, groups } = JSON.parse(document) as NightlyRecord;
   return {
     valid,
-    summary,
+    coverage,
     tests: made.map(({ name, counts }) => ({ name, counts })),
     groups: groups.map(({ fingerprint, kinds, rate }) => [fingerprint, kinds, rate]),
   };

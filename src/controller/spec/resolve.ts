@@ -163,7 +163,7 @@ export function turnCountOf(request: RunRequest, mode: Scenario['mode']): number
  * Returns the planted bug selected with `--bug`, if any, and the system options that are set either
  * explicitly or by that bug's preset.
  */
-export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
+function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
   const { system } = request;
   const systemOptions = revealOptions(request.systemOptions ?? {});
   // A bug can be named with `--bug`, or with `--option bug=NAME`.
@@ -186,7 +186,7 @@ export function systemOverrides(request: RunRequest): { bug: BugPreset | undefin
 }
 
 /** Returns all of a system's options. Throws a UsageError if an override is invalid. */
-export function resolveSystemOptions(system: LoadedSystem, overrides: SystemOptions): SystemOptions {
+function resolveSystemOptions(system: LoadedSystem, overrides: SystemOptions): SystemOptions {
   const { options: known = {} } = system.definition;
   for (const [name, value] of Object.entries(overrides)) {
     const option = Object.hasOwn(known, name) ? known[name] : undefined;
