@@ -3,12 +3,13 @@
 // test has passed so often that chance is an unlikely explanation.
 
 import { existsSync, readFileSync } from 'node:fs';
+import { formatTurn } from './recent-nightlies.ts';
 import * as v from 'valibot';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { replaceFile } from '../base/real/folder-files.ts';
 import { knownFailureSchema } from '../controller/store/schemas.ts';
 import { parseUntrustedJson, wrapWriteErrors } from './folder.ts';
-import type { FailureGroup, KnownFailure, NightlyRecord, NightlyRef } from './nightly-record.ts';
+import type { FailureGroup, KnownFailure, NightlyRecord, NightlyRef, NightlyTest } from './nightly-record.ts';
 
 /** The name of the test that repeats the run of a known failure. */
 export function regressionTestName({ fingerprint, command }: KnownFailure): string {
@@ -30,7 +31,7 @@ export function updateKnownFailures(
   { isComplete }: { readonly isComplete: boolean },
 ): { readonly failures: readonly KnownFailure[]; readonly fixed: readonly KnownFailure[] } {
   const ref: NightlyRef = { id: current.id, startedAt: current.startedAt, commit: current.commit };
-  const recurring = groups.flatMap((group) => toKnownFailure(group, ref, known) ?? []);
+  const recurring = groups.flatMap((group) => toKnownFailure(group, ref, known, tests) ?? []);
 
   const symptoms = groups.flatMap((group) => group.symptoms.map(({ name }) => `${group.system}: ${name}`));
   // If this nightly run has listed a failure that it no longer has, later runs have regrouped it.
@@ -42,7 +43,7 @@ export function updateKnownFailures(
       if (symptoms.includes(failure.fingerprint)) {
         return { ...failure, cleanRuns: 0 };
       }
-      const valid = tests.find(({ name }) => name === failure.test)?.counts.valid ?? 0;
+      const valid = countCleanRuns(failure, tests);
       return { ...failure, cleanRuns: failure.cleanRuns + (isComplete ? valid : 0) };
     });
 
@@ -58,6 +59,7 @@ function toKnownFailure(
   group: FailureGroup,
   lastSeen: NightlyRef,
   known: readonly KnownFailure[],
+  tests: readonly NightlyTest[],
 ): KnownFailure | null {
   const { fingerprint, firstSeen, rate } = group;
   const [example] = group.runs;
@@ -68,8 +70,21 @@ function toKnownFailure(
   // Repeating the known seed says nothing about the failure's rate, so keep the earlier estimate.
   const previous = known.find((failure) => failure.fingerprint === fingerprint);
   const isOnlyKnownSeed = previous !== undefined && rate.test === regressionTestName(previous);
-  const { test, cleanRunsNeeded } = isOnlyKnownSeed ? previous : rate;
-  return { fingerprint, command: example.command, firstSeen, lastSeen, cleanRuns: 0, cleanRunsNeeded, test };
+  const { test, turn, cleanRunsNeeded } = isOnlyKnownSeed ? previous : { ...rate, turn: failedTurn(group, tests) };
+  return { fingerprint, command: example.command, firstSeen, lastSeen, cleanRuns: 0, cleanRunsNeeded, test, turn };
+}
+
+function failedTurn({ rate, runs }: FailureGroup, tests: readonly NightlyTest[]): string | undefined {
+  const turns = tests.find(({ name }) => name === rate.test)?.turns;
+  const failed = turns?.find(({ reports }) => reports.some(({ seed }) => runs.some((run) => run.seed === seed)));
+  return failed && formatTurn(failed);
+}
+
+/** Only runs that can show a failure count. If there were none, the retest of its seed does. */
+function countCleanRuns(failure: KnownFailure, tests: readonly NightlyTest[]): number {
+  const test = tests.find(({ name }) => name === failure.test);
+  const alike = failure.turn === undefined ? test : test?.turns?.find((turn) => formatTurn(turn) === failure.turn);
+  return (alike ?? tests.find(({ name }) => name === regressionTestName(failure)))?.counts.valid ?? 0;
 }
 
 interface KnownFailuresFile {

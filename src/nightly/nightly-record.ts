@@ -281,4 +281,6 @@ export interface KnownFailure {
   readonly cleanRunsNeeded: number;
   /** The test in which the failure occurs most often. */
   readonly test: string;
+  /** Its workload and scenario, such as `register, pauses`, if that test runs in containers. */
+  readonly turn?: string | undefined;
 }

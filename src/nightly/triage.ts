@@ -156,18 +156,21 @@ function summarizeRuns(batches: readonly BatchRecord[]): Pick<NightlyTest, 'coun
 }
 
 /**
- * Whether a test lacks a verdict: most of its runs have none, or several and most of one workload,
- * or a run was aborted.
+ * Whether a test lacks a verdict: most of its runs have none, or most of one workload or scenario,
+ * or a run was aborted. One such run may be bad luck, unless runs of the test ended with an error.
  */
 export function isUnknownTest(
   { name, counts, turns = [] }: NightlyTest,
   inconclusive: readonly InconclusiveReason[],
 ): boolean {
   const wasAborted = inconclusive.filter(isAbort).some(({ tests }) => tests.includes(name));
-  const hasUnknownWorkload = turns
-    .map(({ workload }) => sumCounts(turns.filter((turn) => turn.workload === workload)))
-    .some((runs) => runs.inconclusive > Math.max(1, runs.valid + runs.invalid));
-  return wasAborted || hasUnknownWorkload || counts.inconclusive > counts.valid + counts.invalid;
+  const hadError = inconclusive.some(
+    ({ code, tests }) => tests.includes(name) && !['busy-machine', 'no-verdict'].includes(code),
+  );
+  const hasUnknownPart = (['workload', 'scenario'] as const)
+    .flatMap((key) => turns.map((turn) => sumCounts(turns.filter((other) => other[key] === turn[key]))))
+    .some((runs) => runs.inconclusive > Math.max(hadError ? 0 : 1, runs.valid + runs.invalid));
+  return wasAborted || hasUnknownPart || counts.inconclusive > counts.valid + counts.invalid;
 }
 
 /**

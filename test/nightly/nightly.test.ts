@@ -332,12 +332,27 @@ describe('triage', () => {
     expect(fingerprintsAfter(metadata.id)).toEqual(['redis: one-vote']);
   });
 
+  it('credits a failure only with runs of its workload and scenario', () => {
+    const turn = { workload: 'set', scenario: 'pauses' };
+    const first = nightlyWith([batch('a', 0, [{ ...failure('a', 1, 'lost'), folder: 'a' }], { turn })]);
+    const known = updateKnownFailures([], first, { isComplete: true }).failures;
+    const next = nightlyWith([
+      batch('a', 2, [], { turn }),
+      batch('a', 99, [], { turn: { ...turn, workload: 'bank' } }),
+    ]);
+    expect(updateKnownFailures(known, { ...next, id: '4' }, { isComplete: true }).failures).toMatchObject([
+      { cleanRuns: 2 },
+    ]);
+  });
+
   it('does not let other workloads make up for one that has no verdict', () => {
     const inconclusive = [{ code: 'no-verdict', sentence: 'No read succeeded.', remedy: null, runs: 1 }];
     const unknown = batch('a', 0, [], { inconclusive, turn: { workload: 'set', scenario: null } });
     const valid = batch('a', 9, [], { turn: { workload: 'bank', scenario: null } });
     expect(nightlyWith([valid, unknown]).valid).toBe(true);
     expect(nightlyWith([valid, unknown, unknown]).valid).toBe('unknown');
+    const failed = { ...unknown, inconclusive: [{ ...inconclusive[0]!, code: 'no-image' }] };
+    expect(nightlyWith([valid, failed]).valid).toBe('unknown');
   });
 
   it('counts the faults that took effect, and remembers them for seven nights', () => {

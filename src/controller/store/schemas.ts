@@ -116,6 +116,7 @@ export const knownFailureSchema = v.object({
   cleanRuns: number,
   cleanRunsNeeded: number,
   test: v.string(),
+  turn: v.optional(v.string()),
 });
 
 /** A line in `nightly-runs/history.jsonl`, which describes a past nightly run. */
