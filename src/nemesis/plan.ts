@@ -37,7 +37,10 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
       await sleepUntil(planned.startNs);
     }
     const leaderInfo = await queryLeader(ports);
-    await sleepUntil(planned.startNs);
+    // Even a sleep of no time would let a heal at the same instant go first, and open a gap.
+    if (clock.nowNs() < originNs + planned.startNs) {
+      await sleepUntil(planned.startNs);
+    }
     if (sleeper.isCancelled) {
       return;
     }
