@@ -8,11 +8,27 @@ import { type AgentLink, connectAgent, relayCommand } from '../containers/agent-
  */
 export async function attachAgent(docker: Docker, containerId: string, node: string): Promise<AgentLink> {
   const container = docker.getContainer(containerId);
-  const stream = await container.attach({ stream: true, hijack: true, stdin: true, stdout: true, stderr: true });
+  const stream = await attach(docker, containerId);
   const replies = new PassThrough();
   const stderr = new PassThrough();
   docker.modem.demuxStream(stream, replies, stderr);
   return { ...connectAgent(node, { stream, replies, stderr }), relay: () => startRelay(docker, container) };
+}
+
+/** dockerode's own `attach` repeats its query as a body, which Podman passes on as input. */
+function attach(docker: Docker, containerId: string): Promise<Duplex> {
+  const request = {
+    path: `/containers/${containerId}/attach?`,
+    method: 'POST',
+    options: { stream: true, stdin: true, stdout: true, stderr: true },
+    file: Buffer.alloc(0),
+    hijack: true,
+    isStream: true,
+    statusCodes: { 200: true },
+  };
+  return new Promise((resolve, reject) => {
+    docker.modem.dial(request, (error, stream) => (error ? reject(error) : resolve(stream as Duplex)));
+  });
 }
 
 async function startRelay(docker: Docker, container: Docker.Container): Promise<Duplex> {

@@ -387,8 +387,22 @@ function startError(subject: string, cause: unknown, remedy?: string): ChaosErro
   if (cause instanceof ChaosError) {
     return cause;
   }
-  return new ChaosError('not-started', `${subject} failed to start: ${engineMessage(cause)}`, { remedy, cause });
+  const message = engineMessage(cause);
+  const known = engineProblems.find(({ pattern }) => pattern.test(message));
+  return new ChaosError('not-started', `${subject} failed to start: ${message}`, {
+    remedy: known?.remedy ?? remedy,
+    cause,
+  });
 }
+
+/** Failures that come from how Podman is set up, whatever the container. */
+const engineProblems = [
+  {
+    pattern: /setting rlimit|setrlimit/,
+    remedy: "For Podman, set default_ulimits in containers.conf below the engine's own limits for nofile and nproc.",
+  },
+  { pattern: /catatonit|init binary/, remedy: 'Install catatonit, which Podman needs for an init process.' },
+];
 
 /** Converts an absolute path to an archive path, which is relative to the extraction directory. */
 function toArchivePath(path: string): string {

@@ -46,7 +46,6 @@ export interface DockerOptions extends ContainerOptions {
  */
 export class DockerCluster extends ContainerCluster<DockerPod> {
   readonly hosts = [this.nodes];
-  readonly pauseMethods: Cluster['pauseMethods'];
   readonly power: PowerFaults | null;
   readonly disks: AgentDiskFaults | null;
   readonly clocks: AgentClockFaults | null;
@@ -63,12 +62,18 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     this.disks = diskFaultsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
     this.clocks = clockFaultsEnabled ? new AgentClockFaults((node) => this.getPod(node)) : null;
-    // docker-compose nodes cannot be paused with signals. The signals would go through the engine,
-    // which would disable the container's restart policy.
-    this.pauseMethods = isComposeProject(system.image) ? ['freezer'] : ['freezer', 'signal'];
     // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes,
     // whose containers keep running anyway.
     this.detach = isComposeProject(system.image) ? null : () => this.#detach();
+  }
+
+  get pauseMethods(): Cluster['pauseMethods'] {
+    // docker-compose nodes cannot be paused with signals. The signals would go through the engine,
+    // which would disable the container's restart policy.
+    if (isComposeProject(this.system.image)) {
+      return ['freezer'];
+    }
+    return this.#connectedEngine?.hasFreezer === false ? ['signal'] : ['freezer', 'signal'];
   }
 
   #powerFaults(disks: AgentDiskFaults): PowerFaults {
@@ -185,8 +190,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const common = this.#commonRequest();
     this.#watch = await watchNodes(this.#engine.docker, {
       ...common,
-      filters: { label: [`${labelNames.cluster}=${this.plan.id}`, `${labelNames.role}=node`] },
-      nodeOf: ({ Attributes }) => Attributes[labelNames.node],
+      // One label only: of several, Docker requires all, and Podman any.
+      filters: { label: [`${labelNames.cluster}=${this.plan.id}`] },
+      nodeOf: ({ Attributes }) => (Attributes[labelNames.role] === 'node' ? Attributes[labelNames.node] : undefined),
     });
     const { subnet } = await createPods(this.#engine, {
       ...common,

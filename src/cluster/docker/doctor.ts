@@ -17,6 +17,7 @@ import { clusterLabels, connectEngine, type Engine, type Labels } from './engine
 import { podImages } from './images/images.ts';
 import type { InterceptedSyscalls } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
+import { changeState } from './retry.ts';
 
 /**
  * Exercises everything a run needs: the engine, the images, the network, the agent's packet filter,
@@ -119,6 +120,7 @@ async function checkPod(
     await startNode('disks', ['perl', '-MIO::Handle', '-e', twoWritesScript]);
     return checkPowerCut(link);
   });
+  await check('pauses', () => checkFreezer(engine, agentId));
   await check('client access to containers', () => checkClientAccess({ node, address, link }));
   await link.close();
 }
@@ -138,6 +140,16 @@ async function checkPartition(link: AgentLink, address: string): Promise<string>
     });
   }
   return `${packets} packets dropped as expected`;
+}
+
+async function checkFreezer({ docker, hasFreezer }: Engine, containerId: string): Promise<string> {
+  if (!hasFreezer) {
+    return 'only by SIGSTOP, so not of Compose services; for the freezer, run this rootless engine under systemd and cgroup v2';
+  }
+  const container = docker.getContainer(containerId);
+  await changeState(container, 'pause');
+  await changeState(container, 'unpause');
+  return 'a container was frozen and thawed';
 }
 
 const testDelayMs = 20;

@@ -2,11 +2,11 @@
 // cluster, and the process that owns them, can be found after that process has died.
 
 import { existsSync, readlinkSync } from 'node:fs';
-import { homedir, hostname } from 'node:os';
-import { join } from 'node:path';
+import { hostname } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
 import { ChaosError, errorCode } from '../../base/errors.ts';
+import { findDockerEngine } from '../../base/real/docker-address.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { tryParseJson } from '../../base/value-checks.ts';
 import { parseStat } from '../agent/process-stat.ts';
@@ -24,6 +24,8 @@ export interface Engine {
    * default.
    */
   readonly cgroup: { readonly CgroupParent?: string };
+  /** Whether containers can be paused. A rootless engine gets cgroups only from systemd. */
+  readonly hasFreezer: boolean;
 }
 
 interface EngineInfo {
@@ -37,18 +39,26 @@ interface EngineInfo {
  * container its own share, they are placed directly under the root cgroup instead. Rootless engines
  * keep their default.
  */
-function chooseCgroup({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['cgroup'] {
-  const isRootless = SecurityOptions?.some((option) => option.includes('rootless')) === true;
-  return CgroupDriver === 'cgroupfs' && !isRootless ? { CgroupParent: '/' } : {};
+function chooseCgroup(info: EngineInfo): Engine['cgroup'] {
+  return info.CgroupDriver === 'cgroupfs' && !isRootless(info) ? { CgroupParent: '/' } : {};
+}
+
+function hasFreezer(info: EngineInfo): boolean {
+  return !isRootless(info) || info.CgroupDriver === 'systemd';
+}
+
+function isRootless({ SecurityOptions }: EngineInfo): boolean {
+  return SecurityOptions?.some((option) => option.includes('rootless')) === true;
 }
 
 /**
- * Connects to the engine at DOCKER_HOST or one of the standard sockets, and waits for it to
+ * Connects to the engine that the Docker CLI would use, and waits for it to
  * respond. Rejects with `no-engine`, or with `unsupported-engine` if the engine does not run Linux
  * containers.
  */
 export async function connectEngine(): Promise<Engine> {
-  const address = engineAddress();
+  // Through the environment, dockerode, testcontainers and child processes get the same engine.
+  const address = Object.assign(process.env, findDockerEngine()).DOCKER_HOST;
   try {
     const { default: Dockerode } = await import('dockerode');
     const docker = new Dockerode();
@@ -60,7 +70,15 @@ export async function connectEngine(): Promise<Engine> {
     }
     const { Version, ApiVersion, KernelVersion } = version;
     const cgroup = chooseCgroup(info as EngineInfo);
-    return { docker, version: Version, apiVersion: ApiVersion, kernel: KernelVersion ?? 'unknown', address, cgroup };
+    return {
+      docker,
+      version: Version,
+      apiVersion: ApiVersion,
+      kernel: KernelVersion ?? 'unknown',
+      address,
+      cgroup,
+      hasFreezer: hasFreezer(info as EngineInfo),
+    };
   } catch (thrown) {
     if (thrown instanceof ChaosError) {
       throw thrown;
@@ -86,6 +104,13 @@ export function nullIfNotFound<T>(request: Promise<T>): Promise<T | null> {
   return request.catch((thrown: unknown) => (engineStatus(thrown) === 404 ? null : Promise.reject(thrown)));
 }
 
+interface ProgressLine {
+  readonly stream?: string;
+  readonly errorDetail?: { readonly message?: string };
+  /** Deprecated since API 1.48. */
+  readonly error?: string;
+}
+
 /**
  * Waits for the engine to finish a pull, import or build. The engine reports failures in its
  * progress stream, not in the HTTP status. On failure, rejects with the reported error and the last
@@ -93,8 +118,8 @@ export function nullIfNotFound<T>(request: Promise<T>): Promise<T | null> {
  */
 export function followProgress(docker: Docker, progress: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
-    docker.modem.followProgress(progress, (failure, lines: readonly { error?: string; stream?: string }[]) => {
-      const error = failure?.message ?? lines.find((line) => line.error !== undefined)?.error;
+    docker.modem.followProgress(progress, (failure, lines: readonly ProgressLine[]) => {
+      const error = failure?.message ?? lines.map((line) => line.errorDetail?.message ?? line.error).find(Boolean);
       if (error === undefined) {
         return resolve();
       }
@@ -118,30 +143,6 @@ export function prepareTestcontainers(): void {
 
 const engineTimeoutMs = 5_000;
 
-/**
- * Finds the engine's address. Also stores it in DOCKER_HOST, so that dockerode and testcontainers
- * use the same engine.
- */
-function engineAddress(): string {
-  const configured = process.env['DOCKER_HOST'];
-  if (configured !== undefined && configured !== '') {
-    return configured;
-  }
-
-  const runtimeDirectory = process.env['XDG_RUNTIME_DIR'];
-  const sockets = [
-    '/var/run/docker.sock',
-    ...(runtimeDirectory === undefined ? [] : [join(runtimeDirectory, 'docker.sock')]),
-    join(homedir(), '.docker', 'run', 'docker.sock'),
-  ];
-  const socketPath = sockets.find((socket) => existsSync(socket));
-  const address = `unix://${socketPath ?? sockets[0]}`;
-  if (socketPath !== undefined) {
-    process.env['DOCKER_HOST'] = address;
-  }
-  return address;
-}
-
 function connectionError(address: string, cause: unknown): ChaosError {
   if (errorCode(cause) === 'EACCES') {
     return new ChaosError('no-engine', `permission denied for the Docker engine at ${address}`, {
@@ -152,7 +153,7 @@ function connectionError(address: string, cause: unknown): ChaosError {
   return new ChaosError('no-engine', `cannot connect to the Docker engine at ${address}: ${engineMessage(cause)}`, {
     remedy:
       'start Docker: on Debian or Ubuntu `apt-get install docker.io mmdebstrap`, then `systemctl start docker` or, without ' +
-      'systemd, `dockerd &`; elsewhere see docs.docker.com/engine/install; set DOCKER_HOST for another address',
+      'systemd, `dockerd &`; elsewhere see docs.docker.com/engine/install; for another engine, use `docker context` or DOCKER_HOST',
     cause,
   });
 }

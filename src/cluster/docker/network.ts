@@ -74,13 +74,16 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
       Name: options.name,
       Driver: 'bridge',
       Internal: true,
+      // Partitions cut only IPv4, and since Docker 27 an engine may enable IPv6 by default.
+      EnableIPv6: false,
       Labels: { ...options.labels },
       IPAM: { Driver: 'default', Config: [{ Subnet: formatSubnet(subnet), Gateway: addressAt(subnet, 1) }] },
     });
     const addresses = Array.from({ length: options.nodeCount }, (_, index) => addressAt(subnet, 2 + index));
     return { id, subnet: formatSubnet(subnet), addresses };
   } catch (thrown) {
-    if (/overlap/i.test(engineMessage(thrown))) {
+    // Docker's words, and Podman's.
+    if (/overlap|subnet .* already used/i.test(engineMessage(thrown))) {
       return null;
     }
     throw new ChaosError('no-network', `failed to create network ${formatSubnet(subnet)}: ${engineMessage(thrown)}`, {

@@ -28,7 +28,8 @@ export interface WatchedNodes {
 export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise<NodeWatch> {
   const lifecycles = new Map(watched.nodes.map((node) => [node, new Lifecycle()]));
   const options: Docker.GetEventsOptions = {
-    filters: { type: ['container'], event: ['start', 'kill', 'die', 'destroy'], ...watched.filters },
+    // There is no filter by event, because Podman's has other names than those that it reports.
+    filters: { type: ['container'], ...watched.filters },
   };
   const stream = (await docker.getEvents(options)) as Readable;
 
@@ -87,7 +88,9 @@ function applyEvent(
       lifecycle.exitClassified = watched.onExit({ node, lifecycle, exitCode, exitRequested, kill, signalled });
       break;
     }
+    // Podman calls it `remove`.
     case 'destroy':
+    case 'remove':
       lifecycle.removed = true;
       break;
   }

@@ -1,3 +1,4 @@
+import { UsageError } from '../../base/errors.ts';
 import type { Cluster, NodeObservation, PauseMethod } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
@@ -25,6 +26,12 @@ export const pause: NemesisKind = {
     return async (cluster, first) => {
       const preferred = cycle.next();
       const method = cluster.pauseMethods.includes(preferred) ? preferred : cluster.pauseMethods[0];
+      // Only a started cluster knows what its engine lacks.
+      if (method !== preferred && options.get('method') === preferred) {
+        throw new UsageError('bad-option', `pause:method=${preferred} does not work on this engine`, {
+          remedy: `Omit the method, or use method=${method}. See \`raft-chaos doctor\`.`,
+        });
+      }
       const { target, ...chosen } = await targets.choose(cluster, first);
       return { target, method, ...chosen };
     };

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { ChaosError, UsageError } from '../../../base/errors.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
+import { findDockerEngine } from '../../../base/real/docker-address.ts';
 import type { ServerRequest } from '../../../system/definition.ts';
 import { findPrograms } from './installed/programs.ts';
 
@@ -14,11 +15,11 @@ export type PostgresServerKind = (typeof postgresServers)[number];
  * engine's API, because a run's options are resolved synchronously.
  */
 function requireLocalEngine(): void {
-  const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(process.env['DOCKER_HOST'] ?? '');
+  const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(findDockerEngine().DOCKER_HOST);
   if (!isRemote && spawnSync('docker', ['version'], { stdio: 'ignore', timeout: 30_000 }).status === 0) {
     return;
   }
-  const problem = isRemote ? 'DOCKER_HOST names another machine' : '`docker version` fails';
+  const problem = isRemote ? 'the engine is on another machine' : '`docker version` fails';
   throw new ChaosError('no-postgres', `the server 'container' of postgres() needs Docker here, but ${problem}`, {
     remedy: "Start Docker on this machine, or install PostgreSQL and use postgres({ server: 'installed' }).",
   });

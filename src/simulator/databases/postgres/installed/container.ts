@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { present } from '../../../../base/assert.ts';
 import { shellQuote } from '../../../../base/escape.ts';
+import { findDockerEngine } from '../../../../base/real/docker-address.ts';
 import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
 /**
@@ -62,6 +63,8 @@ export class ContainerHost implements PostgresHost {
    * has no PostgreSQL that is new enough.
    */
   static async create(image: string): Promise<ContainerHost> {
+    // testcontainers does not know `docker context`.
+    Object.assign(process.env, findDockerEngine());
     // Without this, testcontainers may run another image to find the host's address.
     process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
     const { getContainerRuntimeClient, ImageName } = await import('testcontainers');

@@ -1,0 +1,72 @@
+// Finds the container engine as the Docker CLI does, without needing the CLI. Docker Desktop,
+// Colima, Rancher Desktop and rootless Docker each announce their socket in a *context*.
+
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { ChaosError } from '../errors.ts';
+import { recordOf, tryParseJson } from '../value-checks.ts';
+
+/** The environment variables that lead any Docker client to an engine. */
+interface EngineVariables {
+  readonly DOCKER_HOST: string;
+  readonly DOCKER_CERT_PATH?: string;
+  readonly DOCKER_TLS_VERIFY?: '1';
+}
+
+/**
+ * Takes the first of: DOCKER_HOST, the context that DOCKER_CONTEXT or `docker context use` names,
+ * and the usual sockets of Docker and Podman. Throws `no-engine` if that context cannot be used.
+ */
+export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): EngineVariables {
+  const { DOCKER_HOST, DOCKER_CONTEXT, DOCKER_CONFIG, XDG_RUNTIME_DIR } = environment;
+  if (DOCKER_HOST) {
+    return { DOCKER_HOST };
+  }
+
+  const configFolder = DOCKER_CONFIG || join(homedir(), '.docker');
+  const context = DOCKER_CONTEXT || readJson(join(configFolder, 'config.json'))['currentContext'] || 'default';
+  if (context !== 'default') {
+    return readContext(join(configFolder, 'contexts'), String(context));
+  }
+
+  const inRuntimeFolder = (path: string) => (XDG_RUNTIME_DIR ? [join(XDG_RUNTIME_DIR, path)] : []);
+  const sockets = [
+    '/var/run/docker.sock',
+    ...inRuntimeFolder('docker.sock'),
+    join(homedir(), '.docker/run/docker.sock'),
+    ...inRuntimeFolder('podman/podman.sock'),
+    '/run/podman/podman.sock',
+  ];
+  return { DOCKER_HOST: `unix://${sockets.find((socket) => existsSync(socket)) ?? sockets[0]}` };
+}
+
+function readContext(store: string, name: string): EngineVariables {
+  const id = createHash('sha256').update(name).digest('hex');
+  const { Endpoints } = readJson(join(store, 'meta', id, 'meta.json'));
+  const { Host, SkipTLSVerify } = recordOf(recordOf(Endpoints)['docker']);
+  const remedy = 'choose one of `docker context ls` with `docker context use`, or set DOCKER_HOST';
+  if (typeof Host !== 'string') {
+    throw new ChaosError('no-engine', `the Docker context ${name} is not in ${store}`, { remedy });
+  }
+  if (SkipTLSVerify === true && Host.startsWith('tcp:')) {
+    throw new ChaosError('no-engine', `the Docker context ${name} skips TLS verification, which is not supported`, {
+      remedy,
+    });
+  }
+
+  const certificates = join(store, 'tls', id, 'docker');
+  return existsSync(certificates)
+    ? { DOCKER_HOST: Host, DOCKER_CERT_PATH: certificates, DOCKER_TLS_VERIFY: '1' }
+    : { DOCKER_HOST: Host };
+}
+
+/** Like the CLI, treats a file that it cannot read as empty. */
+function readJson(path: string) {
+  try {
+    return recordOf(tryParseJson(readFileSync(path, 'utf8')));
+  } catch {
+    return {};
+  }
+}
