@@ -7,7 +7,7 @@ import { findDockerEngine } from '../../src/base/real/docker-address.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { needsDocker } from '../support/needs.ts';
 
-describe.skipIf(!needsDocker())('the contexts that the Docker CLI creates', () => {
+describe.skipIf(!(await needsDocker()))('the contexts that the Docker CLI creates', () => {
   let folder = '';
   const docker = (variables: object, ...args: string[]) => {
     const env = { PATH: process.env['PATH'], DOCKER_CONFIG: folder, ...variables };
@@ -16,7 +16,7 @@ describe.skipIf(!needsDocker())('the contexts that the Docker CLI creates', () =
 
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'raft-chaos-context-'));
-    symlinkSync(findDockerEngine().DOCKER_HOST.slice('unix://'.length), join(folder, 'desktop.sock'));
+    symlinkSync(findDockerEngine().DOCKER_HOST!.slice('unix://'.length), join(folder, 'desktop.sock'));
     for (const name of ['desktop', 'stopped']) {
       docker({}, 'context', 'create', name, '--docker', `host=unix://${folder}/${name}.sock`);
     }
@@ -28,7 +28,7 @@ describe.skipIf(!needsDocker())('the contexts that the Docker CLI creates', () =
     'lead to the same engine as for the CLI, with %j',
     (variables) => {
       const expected = docker(variables, 'context', 'inspect', '--format', '{{.Endpoints.docker.Host}}');
-      expect(findDockerEngine({ DOCKER_CONFIG: folder, ...variables })).toEqual({ DOCKER_HOST: expected });
+      expect(findDockerEngine({ DOCKER_CONFIG: folder, ...variables })).toMatchObject({ DOCKER_HOST: expected });
     },
   );
 

@@ -2,7 +2,7 @@
 // Colima, Rancher Desktop and rootless Docker each announce their socket in a *context*.
 
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ChaosError } from '../errors.ts';
@@ -10,9 +10,10 @@ import { recordOf, tryParseJson } from '../value-checks.ts';
 
 /** The environment variables that lead any Docker client to an engine. */
 interface EngineVariables {
-  readonly DOCKER_HOST: string;
+  /** Absent if no engine was found, so that a client tries its own default. */
+  readonly DOCKER_HOST?: string;
   readonly DOCKER_CERT_PATH?: string;
-  readonly DOCKER_TLS_VERIFY?: '1';
+  readonly DOCKER_TLS_VERIFY?: '1' | '';
 }
 
 /**
@@ -39,7 +40,18 @@ export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): 
     ...inRuntimeFolder('podman/podman.sock'),
     '/run/podman/podman.sock',
   ];
-  return { DOCKER_HOST: `unix://${sockets.find((socket) => existsSync(socket)) ?? sockets[0]}` };
+  // One that exists but is forbidden makes for the better error.
+  const socket = sockets.find(isWritable) ?? sockets.find((path) => existsSync(path));
+  return socket === undefined ? {} : { DOCKER_HOST: `unix://${socket}` };
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function readContext(store: string, name: string): EngineVariables {
@@ -59,7 +71,7 @@ function readContext(store: string, name: string): EngineVariables {
   const certificates = join(store, 'tls', id, 'docker');
   return existsSync(certificates)
     ? { DOCKER_HOST: Host, DOCKER_CERT_PATH: certificates, DOCKER_TLS_VERIFY: '1' }
-    : { DOCKER_HOST: Host };
+    : { DOCKER_HOST: Host, DOCKER_CERT_PATH: '', DOCKER_TLS_VERIFY: '' };
 }
 
 /** Like the CLI, treats a file that it cannot read as empty. */

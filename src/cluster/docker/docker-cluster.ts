@@ -7,6 +7,7 @@
 //   the end. `#services` is null unless this is the case.
 
 import { present } from '../../base/assert.ts';
+import { ChaosError } from '../../base/errors.ts';
 import { isComposeProject, programOf } from '../../system/definition.ts';
 import { settleAll, succeeds } from '../agent/promises.ts';
 import type { Cluster, ClusterMetadata, ClusterOptions, DetachedNode, PowerFaults } from '../cluster.ts';
@@ -131,6 +132,15 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const { docker } = this.#engine;
     const { image } = this.system;
     const services = isComposeProject(image) ? await findServices(docker, image.compose, this.nodes) : null;
+    if (services !== null && !this.#engine.hasFreezer) {
+      throw new ChaosError(
+        'unsupported-engine',
+        'this rootless engine has no cgroups, so it cannot pause Compose services',
+        {
+          remedy: 'Run the engine under systemd and cgroup v2, or as root.',
+        },
+      );
+    }
     this.#services = services;
     this.podSet.throwIfStopped();
 

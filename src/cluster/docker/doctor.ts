@@ -144,7 +144,7 @@ async function checkPartition(link: AgentLink, address: string): Promise<string>
 
 async function checkFreezer({ docker, hasFreezer }: Engine, containerId: string): Promise<string> {
   if (!hasFreezer) {
-    return 'only by SIGSTOP, so not of Compose services; for the freezer, run this rootless engine under systemd and cgroup v2';
+    return 'only by SIGSTOP, and Compose projects are refused; for the freezer, run this rootless engine under systemd and cgroup v2';
   }
   const container = docker.getContainer(containerId);
   await changeState(container, 'pause');

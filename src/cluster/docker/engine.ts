@@ -58,7 +58,7 @@ function isRootless({ SecurityOptions }: EngineInfo): boolean {
  */
 export async function connectEngine(): Promise<Engine> {
   // Through the environment, dockerode, testcontainers and child processes get the same engine.
-  const address = Object.assign(process.env, findDockerEngine()).DOCKER_HOST;
+  const address = Object.assign(process.env, findDockerEngine()).DOCKER_HOST || 'its default socket';
   try {
     const { default: Dockerode } = await import('dockerode');
     const docker = new Dockerode();
@@ -153,7 +153,8 @@ function connectionError(address: string, cause: unknown): ChaosError {
   return new ChaosError('no-engine', `cannot connect to the Docker engine at ${address}: ${engineMessage(cause)}`, {
     remedy:
       'start Docker: on Debian or Ubuntu `apt-get install docker.io mmdebstrap`, then `systemctl start docker` or, without ' +
-      'systemd, `dockerd &`; elsewhere see docs.docker.com/engine/install; for another engine, use `docker context` or DOCKER_HOST',
+      'systemd, `dockerd &`; elsewhere see docs.docker.com/engine/install; for another engine, use `docker context` or DOCKER_HOST; ' +
+      'for Podman, start podman.socket',
     cause,
   });
 }

@@ -15,7 +15,7 @@ export type PostgresServerKind = (typeof postgresServers)[number];
  * engine's API, because a run's options are resolved synchronously.
  */
 function requireLocalEngine(): void {
-  const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(findDockerEngine().DOCKER_HOST);
+  const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(findDockerEngine().DOCKER_HOST ?? '');
   if (!isRemote && spawnSync('docker', ['version'], { stdio: 'ignore', timeout: 30_000 }).status === 0) {
     return;
   }
