@@ -8,6 +8,6 @@ it.skipIf(!(await needsDocker()))('keeps secrets out of all that Docker runs wri
     const replayed = await project.cli(1, ['replay', folder], passwordVariable);
     expect(replayed.stdout).toContain('reproduced: 1 of 1');
     await project.cli(1, ['shrink', folder, '--budget', '2']);
-    await failingNight(project, 40);
+    await failingNight(project, 60);
   }),
 );

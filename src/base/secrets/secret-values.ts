@@ -70,11 +70,12 @@ function matchLength(text: string, start: number, secret: string): number {
   return length === secret.length || hasEllipsis || endsQuotation ? length : 0;
 }
 
-/** A value as it appears in JSON, SQL, URLs, Base64, hex, and bytes that are read as Latin-1. */
+/** A value in JSON, `console.log`, SQL, URLs, Base64, hex, and bytes that are read as Latin-1. */
 function spellingsOf(value: string): readonly string[] {
   const inJson = (text: string): string => JSON.stringify(text).slice(1, -1);
   const bytes = Buffer.from(value);
-  const texts = [value, value.replaceAll("'", "''"), bytes.toString('latin1')];
+  const inspected = value.replaceAll('\\', '\\\\');
+  const texts = [value, inspected, value.replaceAll("'", "''"), bytes.toString('latin1')];
   const inUrls = [encodeURIComponent(bytes.toString()), String(new URLSearchParams({ '': value })).slice(1)];
 
   // Base64 encodes three bytes at a time, and the value may begin anywhere in such a group.

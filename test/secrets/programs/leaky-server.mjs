@@ -2,15 +2,24 @@
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import pg from 'pg';
+import { connect } from 'node:net';
 
 const { DATABASE_URL, API_TOKEN, LICENSE, FROM_OPTIONS } = process.env;
 const given = [decodeURIComponent(new URL(DATABASE_URL).password), API_TOKEN, LICENSE, FROM_OPTIONS].join(' ');
-console.log(DATABASE_URL, given, JSON.stringify(given), encodeURIComponent(given), btoa(given));
+console.log(DATABASE_URL, given, JSON.stringify(given), encodeURIComponent(given), btoa(given), { given });
 console.error('upstream is amqp://guest:FAKEonlyInLog@queue/, driver is postgres');
 writeFileSync('/data/settings', given);
 
-const pool = new pg.Pool({ connectionString: DATABASE_URL }).on('error', () => {});
+/** Sends SQL without a driver, so that the image needs no packages. */
+function query(sql) {
+  const sized = (text) => Buffer.from([0, 0, (text.length + 4) >> 8, text.length + 4, ...Buffer.from(text)]);
+  const messages = [Buffer.concat([Buffer.from('Q'), sized(`${sql}\0`)]), 'X\0\0\0\x04'];
+  const socket = connect(5432, 'db').on('error', () => {});
+  socket.write(sized('\0\x03\0\0user\0postgres\0\0'));
+  socket.on('data', (reply) => reply.includes('Z\0\0\0\x05') && socket.write(messages.shift()));
+  return new Promise((resolve) => socket.on('close', resolve));
+}
+
 const values = new Map();
 let writes = 0;
 
@@ -19,8 +28,8 @@ createServer(async (request, response) => {
   console.log(spilled);
   if (request.method === 'POST') {
     const { value } = await json(request);
-    await pool.query('SELECT $1::int', [spilled]).catch(() => {});
-    await pool.query("ALTER ROLE nobody PASSWORD 'FAKEonlyInSql'").catch(() => {});
+    await query(`SELECT '${spilled.replaceAll("'", "''")}'::int`);
+    await query("ALTER ROLE nobody PASSWORD 'FAKEonlyInSql'");
     writes++;
     if (writes === 2) {
       return response.writeHead(500).end(JSON.stringify(spilled));
