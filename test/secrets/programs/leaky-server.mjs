@@ -1,5 +1,5 @@
 // A register that spills every secret that it gets, and dies of its third write.
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { connect } from 'node:net';
@@ -20,12 +20,12 @@ function query(sql) {
   return new Promise((resolve) => socket.on('close', resolve));
 }
 
-const values = new Map();
 let writes = 0;
 
 createServer(async (request, response) => {
   const spilled = `${request.headers.authorization?.split(' ')[1]} ${request.headers['x-tenant']} ${given}`;
   console.log(spilled);
+  const file = `/data${request.url.split('?')[0]}`;
   if (request.method === 'POST') {
     const { value } = await json(request);
     await query(`SELECT '${spilled.replaceAll("'", "''")}'::int`);
@@ -38,7 +38,7 @@ createServer(async (request, response) => {
     if (writes === 3 && FROM_OPTIONS.includes('option')) {
       throw new Error(`cannot connect to ${DATABASE_URL} with ${spilled} ${spilled}`);
     }
-    values.set(request.url, value);
+    writeFileSync(file, JSON.stringify(value));
   }
-  response.setHeader('content-type', 'application/json').end(JSON.stringify(values.get(request.url) ?? null));
+  response.setHeader('content-type', 'application/json').end(existsSync(file) ? readFileSync(file) : 'null');
 }).listen(3000);
