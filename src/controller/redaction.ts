@@ -2,7 +2,7 @@
 // redaction cannot change a verdict.
 
 import { getOrCreate } from '../base/multimap.ts';
-import { redact, redactData, withSecrets } from '../base/secrets/secrets.ts';
+import { redactData, redactField, withSecrets } from '../base/secrets/secrets.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
@@ -43,9 +43,9 @@ export function operationRedactor(spec: RunSpec): ((operation: Operation) => Ope
   }
   const replacements = new Map<string, string>();
   let count = 0;
-  const redactValue = (text: string): string =>
+  const redactValue = (text: string, field: string | null): string =>
     getOrCreate(replacements, text, () => {
-      const replacement = redact(text);
+      const replacement = redactField(text, field ?? '');
       return replacement === text ? text : `${replacement}#${++count}`;
     });
 
@@ -54,7 +54,7 @@ export function operationRedactor(spec: RunSpec): ((operation: Operation) => Ope
     return {
       ...operation,
       ...(key !== undefined && { key: redactData(key, redactValue) }),
-      ...(value !== undefined && { value: redactData(value, process === 'nemesis' ? redact : redactValue) }),
+      ...(value !== undefined && { value: redactData(value, process === 'nemesis' ? redactField : redactValue) }),
       ...(error !== undefined && { error: redactData(error) }),
     };
   };

@@ -51,6 +51,7 @@ function readVariable(name: string): string | undefined {
   const value = variableValue(name);
   if (!accessed.has(name) && !hostVariablePattern.test(name)) {
     accessed.set(name, value);
+    noteSettings({ [name]: value });
   }
   return value;
 }
@@ -117,11 +118,14 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
 }
 
 /**
- * Notes the secrets in this process's environment, even unread ones: programs that the harness
- * starts inherit them. The variables of options count only once they are a run's options.
+ * Notes the secrets among the variables that user code has read. The configuration file and child
+ * processes may use others. Those count only if their name leaves no doubt, so that a stored
+ * history does not depend on a machine's unrelated variables.
  */
 export function noteEnvironment(declared: readonly string[]): void {
-  const variables = Object.entries(realEnv).filter(([name]) => !/^(PWD$|RAFT_CHAOS_OPTION)/.test(name));
+  const isCertain = (name: string): boolean =>
+    isDeclaredSecret(name, declared) || /^(?!RAFT_CHAOS_OPTION).*(pass|password|secret|token|key)$/i.test(name);
+  const variables = [...Object.entries(realEnv).filter(([name]) => isCertain(name)), ...accessed];
   noteSettings(Object.fromEntries(variables), declared);
 }
 

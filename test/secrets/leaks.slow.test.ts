@@ -21,7 +21,8 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 240_000 }
     withLeakyProject('sim', async (project) => {
       const { cli } = project;
       const { folder, command } = await failingRun(project);
-      const replayed = await cli(1, ['replay', join(folder, 'report.html')], passwordVariable);
+      const otherMachine = { ...passwordVariable, AUTH_HINT: 'cannot connect' };
+      const replayed = await cli(1, ['replay', join(folder, 'report.html')], otherMachine);
       expect(replayed.stdout).toContain('1 of 1 had the same history');
       await cli(1, ['shrink', folder, '--budget', '4'], passwordVariable);
       await cli(1, ['check', folder]);

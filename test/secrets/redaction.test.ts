@@ -1,11 +1,11 @@
 import { afterAll, expect, it } from 'vitest';
-import { noteContainer, noteSettings, redact, withSecrets } from '../../src/base/secrets/secrets.ts';
+import { noteContainer, noteSettings, redact, redactData, withSecrets } from '../../src/base/secrets/secrets.ts';
 import { operationRedactor } from '../../src/controller/redaction.ts';
 import { resolveSpec } from '../../src/controller/spec/resolve.ts';
 import { raft } from '../../src/node/raft.ts';
 
 function withVariables<Result>(variables: Record<string, string>, use: () => Result): Promise<Result> {
-  return withSecrets({ declared: [], common: ['my-service'] }, async () => {
+  return withSecrets({ declared: ['CARD'], common: ['my-service'] }, async () => {
     noteSettings(variables);
     return use();
   });
@@ -54,6 +54,23 @@ it.each([
 ])('redacts a value that is %s', async (_, text, expected) => {
   const variables = { TOKEN: 'S3cr3t-of-mine', SECRET: 'S3cr3t-of-mine-too', PRIVATE_KEY: 'First+Line\nSecond+Line' };
   expect(await withVariables(variables, () => redact(text))).toBe(expected);
+});
+
+it.each([
+  ['cookie', 'a=b; sid=S3cr3t-of-mine', 'S3cr3t-of-mine'],
+  ['Authorization', 'Token S3cr3t-of-mine', 'S3cr3t-of-mine'],
+  ['Authorization', `Basic ${btoa('ann:S3cr3t-of-mine')}`, 'S3cr3t-of-mine'],
+  ['signingKey', 'S3cr3t-of-mine', 'S3cr3t-of-mine'],
+  ['CARD', '1234567812345678', '1234567812345678'],
+])('finds the secret in %s: %s', async (name, value, secret) => {
+  expect(await withVariables({ [name]: value }, () => redact(`bad ${secret}!`))).toBe('bad [redacted]!');
+});
+
+it('redacts fields by their name, and keeps the structure of results', async () => {
+  const kept = { kind: 'node-crash', 'node-crash': 1, system: 'my-service' };
+  const variables = { TOKEN: 'node-crash', SECRET: 'my-service-test' };
+  const result = await withVariables(variables, () => redactData({ ...kept, password: 'unseen' }));
+  expect(result).toEqual({ ...kept, password: '[redacted]' });
 });
 
 it("knows a container's secrets until the next run", async () => {

@@ -3,9 +3,9 @@
 /** Matches the names of headers, parameters and fields that hold credentials. */
 const secretName = new RegExp(
   [
-    String.raw`auth(?!ors?\b|ority)|cookie|token|secret|credential|signature|session|jwt|[cx]srf|hmac`,
+    'auth(?!ors?(?![a-z])|ority)|cookie|token|secret|credential|signature|session|jwt|[cx]srf|hmac',
     'passw|pass[-_]?(phrase|code)|pwd',
-    '(api|access|private|subscription|app|admin|master|client|license|functions)[-_]?key',
+    '(api|access|private|subscription|app|admin|master|client|license|functions|encryption|signing)[-_]?key',
     // These are so short that they count only as the last word of a name.
     '(^|[-_.])(sig|pass|pw|sid)$',
   ].join('|'),
@@ -28,7 +28,7 @@ export function isSecret(name: string, value: string): boolean {
     return false;
   }
   // `dbPass` becomes `db-Pass`, which tells it from `bypass`.
-  const words = name.replaceAll(/(?<=[a-z])(?=Pass$)/g, '-');
+  const words = name.replaceAll(/(?<=[a-z])(?=(Pass|Key)$)/g, '-');
   return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
 }
 

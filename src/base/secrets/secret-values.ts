@@ -4,13 +4,13 @@ import { getOrCreate } from '../multimap.ts';
 const headLength = 4;
 export const minSecretLength = 8;
 
-/** Whether a value, such as `postgres` or `86400000`, also occurs in texts as something else. */
-function isCommon(value: string): boolean {
-  return value.length < minSecretLength || /^([a-z]{1,10}|[\d.]{1,16})$/.test(value);
-}
+/** From this length on, a declared secret counts even if it is a word or a number. */
+const minDeclaredLength = 10;
 
 /** Values to find in texts, also where they are escaped, encoded or cut off. */
 export class SecretValues {
+  /** Names that results refer to, such as those of nodes. They stay even if a password is one. */
+  readonly names = new Set<string>();
   readonly #values = new Set<string>();
   readonly #spellingsByHead = new Map<string, Set<string>>();
   #heads: RegExp | null = null;
@@ -20,9 +20,9 @@ export class SecretValues {
   }
 
   /** Ignores a short or common value. Each line counts alone, because logs add a prefix to each. */
-  add(value: string): void {
+  add(value: string, isDeclared: boolean): void {
     for (const line of value.split('\n').map((untrimmed) => untrimmed.trim())) {
-      if (isCommon(line) || this.#values.has(line)) {
+      if (this.#isCommon(line, isDeclared) || this.#values.has(line)) {
         continue;
       }
       this.#values.add(line);
@@ -46,7 +46,7 @@ export class SecretValues {
     for (let match = this.#heads.exec(text); match !== null; match = this.#heads.exec(text)) {
       const { 0: head, index } = match;
       this.#heads.lastIndex = index + 1;
-      const lengths = [...this.#spellingsByHead.get(head)!].map((spelling) => matchLength(text, index, spelling));
+      const lengths = [...this.#spellingsByHead.get(head)!].map((spelling) => this.#matchLength(text, index, spelling));
       const start = Math.max(index, copiedUpTo);
       const end = index + Math.max(...lengths);
       if (end > start) {
@@ -56,18 +56,24 @@ export class SecretValues {
     }
     return result + text.slice(copiedUpTo);
   }
-}
 
-/** The length of a secret at `start`, if it is whole or the text was cut there, and else 0. */
-function matchLength(text: string, start: number, secret: string): number {
-  let length = headLength;
-  while (length < secret.length && text[start + length] === secret[length]) {
-    length++;
+  /** The length of a secret at `start`, if it is whole or the text was cut there, and else 0. */
+  #matchLength(text: string, start: number, secret: string): number {
+    let length = headLength;
+    while (length < secret.length && text[start + length] === secret[length]) {
+      length++;
+    }
+    const following = text.slice(start + length, start + length + 3);
+    const hasEllipsis = /^(…|\.\.\.)/.test(following);
+    const endsQuotation = /^(\\?"|,|$)/.test(following) && !this.#isCommon(secret.slice(0, length), false);
+    return length === secret.length || hasEllipsis || endsQuotation ? length : 0;
   }
-  const following = text.slice(start + length, start + length + 3);
-  const hasEllipsis = /^(…|\.\.\.)/.test(following);
-  const endsQuotation = /^(\\?"|,|$)/.test(following) && !isCommon(secret.slice(0, length));
-  return length === secret.length || hasEllipsis || endsQuotation ? length : 0;
+
+  /** Whether a value, such as `postgres` or `86400000`, also occurs in texts as something else. */
+  #isCommon(value: string, isDeclared: boolean): boolean {
+    const isOrdinary = value.length < minSecretLength || /^([a-z]{1,10}|[\d.]{1,16})$/.test(value);
+    return this.names.has(value) || (isOrdinary && !(isDeclared && value.length >= minDeclaredLength));
+  }
 }
 
 /** A value in JSON, `console.log`, SQL, URLs, Base64, hex, and bytes that are read as Latin-1. */

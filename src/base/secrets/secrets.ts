@@ -8,12 +8,12 @@
 import { unescape as decodePercents } from 'node:querystring';
 import { isSecretSetting } from './names.ts';
 import { minSecretLength, SecretValues } from './secret-values.ts';
-import { findCredentials, redactCredentials, redacted } from './shapes.ts';
+import { findCredentials, isCredentialField, redactCredentials, redacted } from './shapes.ts';
 
 interface RunNames {
   /** The names of the options, variables and headers that the system declares secret. */
   readonly declared: readonly string[];
-  /** Names that results refer to, such as those of nodes. They stay even if a password is one. */
+  /** Names that are never redacted, such as those of nodes. */
   readonly common: readonly string[];
 }
 
@@ -21,16 +21,19 @@ interface RunNames {
 const maxValuesForRequests = 200;
 
 let values = new SecretValues();
-let names: RunNames = { declared: [], common: [] };
+let declaredNames: readonly string[] = [];
 let activeRuns = 0;
 
 /** Executes a run. Its secrets stay known until the next one, and overlapping runs share theirs. */
 export async function withSecrets<Result>({ declared, common }: RunNames, run: () => Promise<Result>): Promise<Result> {
   if (activeRuns === 0) {
     values = new SecretValues();
-    names = { declared: [], common: [] };
+    declaredNames = [];
   }
-  names = { declared: [...names.declared, ...declared], common: [...names.common, ...common] };
+  declaredNames = [...declaredNames, ...declared];
+  for (const name of common) {
+    values.names.add(name);
+  }
   activeRuns++;
   try {
     return await run();
@@ -39,13 +42,13 @@ export async function withSecrets<Result>({ declared, common }: RunNames, run: (
   }
 }
 
-export function isDeclaredSecret(name: string, declared = names.declared): boolean {
+export function isDeclaredSecret(name: string, declared = declaredNames): boolean {
   return declared.some((candidate) => candidate.toLowerCase() === name.toLowerCase());
 }
 
-export function noteSecret(value: string): void {
-  if (value !== redacted && !names.common.includes(value)) {
-    values.add(value);
+export function noteSecret(value: string, isDeclared = false): void {
+  if (value !== redacted) {
+    values.add(value, isDeclared);
   }
 }
 
@@ -58,13 +61,29 @@ export function noteCredentials(text: string): void {
 }
 
 /** Notes the secrets among environment variables or headers. */
-export function noteSettings(settings: Readonly<Record<string, string | undefined>>, declared = names.declared): void {
+export function noteSettings(settings: Readonly<Record<string, string | undefined>>, declared = declaredNames): void {
   for (const [name, value = ''] of Object.entries(settings)) {
-    if (isDeclaredSecret(name, declared) || isSecretSetting(name, value)) {
-      noteSecret(String(value));
+    const isDeclared = isDeclaredSecret(name, declared);
+    if (isDeclared || isSecretSetting(name, value)) {
+      for (const part of [String(value), ...headerParts(name, String(value))]) {
+        noteSecret(part, isDeclared);
+      }
     }
     noteCredentials(String(value));
   }
+}
+
+/** The parts of a header that a server may log alone: each cookie, or what follows the scheme. */
+function headerParts(name: string, value: string): readonly string[] {
+  if (/^cookie$/i.test(name)) {
+    return value.split(';').map((cookie) => cookie.slice(cookie.indexOf('=') + 1));
+  }
+  if (!/authorization$/i.test(name)) {
+    return [];
+  }
+  const credential = value.replace(/^\w+ /, '');
+  const userAndPassword = /^basic /i.test(value) ? Buffer.from(credential, 'base64').toString() : '';
+  return [credential, userAndPassword.slice(userAndPassword.indexOf(':') + 1)];
 }
 
 /** Notes the secrets of a container that the user has configured. Docker omits empty lists. */
@@ -96,10 +115,21 @@ export function overwriteSecrets(text: string): string {
   return values.replace(text, (length) => '*'.repeat(length));
 }
 
+/** The fields by which the harness tells anomalies, errors, faults and events apart. */
+const structuralFields = ['kind', 'code', 'nemesis', 'model', 'event', 'what'];
+
+/** Redacts the value of a field, or its name if `field` is null. Identifiers keep their meaning. */
+export function redactField(text: string, field: string | null): string {
+  if (field === null || structuralFields.includes(field)) {
+    return /^[a-z][a-zA-Z-]*$/.test(text) ? text : redact(text);
+  }
+  return isCredentialField(field) ? redacted : redact(text);
+}
+
 /** Redacts every string in JSON-like data. Parts without a secret are shared, not copied. */
-export function redactData<Data>(data: Data, redactString = redact): Data {
+export function redactData<Data>(data: Data, redactString = redactField, field = ''): Data {
   if (typeof data === 'string') {
-    return redactString(data) as Data;
+    return redactString(data, field) as Data;
   }
   if (typeof data !== 'object' || data === null || ArrayBuffer.isView(data)) {
     return data;
@@ -115,6 +145,9 @@ export function redactData<Data>(data: Data, redactString = redact): Data {
     return redactedJson === json ? data : redactedJson;
   }
   const entries = Object.entries(data);
-  const redactedEntries = redactData(entries, redactString);
-  return redactedEntries === entries ? data : (Object.fromEntries(redactedEntries) as Data);
+  const replaced = entries.map(([name, value]) => [redactString(name, null), redactData(value, redactString, name)]);
+  const isSame = entries.every(
+    ([name, value], index) => name === replaced[index]![0] && Object.is(value, replaced[index]![1]),
+  );
+  return isSame ? data : Object.fromEntries(replaced);
 }

@@ -29,6 +29,13 @@ const shapes = [
   new RegExp(`((?:${name})(?:=|: (?=${wordCharacter}{12})))(${wordCharacter}+)`, 'gi'),
 ];
 
+const fieldName = new RegExp(`(?:${name})$`, 'i');
+
+/** Whether a field of an object holds a credential, as it would in JSON text. */
+export function isCredentialField(field: string): boolean {
+  return fieldName.test(field);
+}
+
 /** Returns the credentials in a text. */
 export function findCredentials(text: string): readonly string[] {
   return shapes.flatMap((shape) => [...text.matchAll(shape)].map((match) => match[2]!));

@@ -32,7 +32,7 @@ export function noteGivenSecrets(system: SystemDefinition, options: SystemOption
   noteEnvironment(system.secrets ?? []);
   for (const [name, value] of Object.entries(options)) {
     if (hasSecretName(system, name, value)) {
-      noteSecret(value);
+      noteSecret(value, isDeclaredSecret(name, system.secrets ?? []));
     }
     noteCredentials(value);
   }
