@@ -36,7 +36,7 @@ export function leaksIn(text: string): readonly string[] {
 /** Calls `use` with a project, and then expects no secret in any file that was written there. */
 export function withLeakyProject(backend: 'sim' | 'docker', use: (project: Project) => Promise<void>): Promise<void> {
   return withDirectory(async (directory) => {
-    const system = join(import.meta.dirname, 'leaky.mjs');
+    const system = join(import.meta.dirname, 'programs/leaky.mjs');
     const load = { timeLimit: 2, rate: 10, recoveryTimeout: 3, nemesis: 'none' };
     const config = { system, backend, ...load, option: { seat: 'FAKEinConfig' }, nightly: { tests: [{}] } };
     writeFiles(directory, { 'config.json': JSON.stringify(config) });

@@ -24,7 +24,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 240_000 }
       const otherMachine = { ...passwordVariable, AUTH_HINT: 'cannot connect' };
       const replayed = await cli(1, ['replay', join(folder, 'report.html')], otherMachine);
       expect(replayed.stdout).toContain('1 of 1 had the same history');
-      await cli(1, ['shrink', folder, '--budget', '4'], passwordVariable);
+      await cli(1, ['shrink', folder, '--budget', '12'], passwordVariable);
       await cli(1, ['check', folder]);
 
       const lacking = await cli(0, ['replay', folder], { LICENSE: undefined });
@@ -43,7 +43,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 240_000 }
         '--seeds',
         '2',
         '--shrink',
-        '4',
+        '12',
         '--json',
         ...passwordFlag,
       ]);
@@ -52,7 +52,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 240_000 }
 
   it('stay out of nightly runs and issues, and the failure is retested', () =>
     withLeakyProject('sim', async (project) => {
-      expect(await failingNight(project, 40)).toMatch(/"shrunk": ?"runs/);
+      expect(await failingNight(project, 60)).toMatch(/"shrunk": ?"runs/);
       expect(await failingNight(project, 20)).toMatch(/"test": ?"known failure/);
     }));
 

@@ -4,7 +4,7 @@ const headers = { authorization: 'Bearer FAKEinHeader', 'x-tenant': 'FAKEdeclare
 
 export default defineSystem({
   name: 'leaky',
-  program: './programs/leaky-server.mjs',
+  program: './leaky-server.mjs',
   port: 3000,
   nodes: 1,
   keepFiles: /settings/,
