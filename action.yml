@@ -119,9 +119,18 @@ runs:
       run: bash "$GITHUB_ACTION_PATH/scripts/action/report.sh"
 
     - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+      id: upload
+      continue-on-error: true
       if: ${{ always() && steps.report.outputs.folder }}
       with:
         name: ${{ steps.prepare.outputs.artifact }}
+        path: ${{ steps.report.outputs.folder }}
+
+    # Another job, such as one of the same matrix, may have taken the name.
+    - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+      if: ${{ always() && steps.upload.outcome == 'failure' }}
+      with:
+        name: ${{ steps.prepare.outputs.spare-artifact }}
         path: ${{ steps.report.outputs.folder }}
 
     - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5

@@ -29,6 +29,7 @@ mkdir -p "$temp"
 touch "$temp/started"
 output name "$name"
 output artifact "$name$suffix"
+output spare-artifact "$name$suffix-$RANDOM$RANDOM"
 output temp "$temp"
 
 # An earlier use in this job has left its build here. The key is a hash of the sources, because a

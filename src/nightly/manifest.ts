@@ -41,7 +41,8 @@ export async function createManifest(request: ManifestRequest, context: Context)
   // coordinating.
   const seed = values.seed ?? Number(start.startedAt.slice(0, 10).replaceAll('-', ''));
 
-  const { tests, obstacles } = await planTests(request, seed, context);
+  const notRetried: string[] = [];
+  const { tests, obstacles } = await planTests(request, seed, (warning) => notRetried.push(warning));
   if (tests.length > 0 || isJob(values)) {
     requireRunnableTest(tests, values);
   }
@@ -50,8 +51,8 @@ export async function createManifest(request: ManifestRequest, context: Context)
   if (tooLong.length > 0) {
     obstacles.push(`The budget is too short for ${plural(tooLong.length, 'test')} in containers.`);
   }
-  for (const obstacle of obstacles) {
-    loggerOf(context, 'warning')(obstacle);
+  for (const warning of [...obstacles, ...notRetried]) {
+    loggerOf(context, 'warning')(warning);
   }
 
   const args = argsOf(nightlyOptions, parseOptions(nightlyOptions, options));
@@ -66,12 +67,13 @@ export async function createManifest(request: ManifestRequest, context: Context)
     budgetMs: values.budgetMs,
     tests,
     obstacles,
+    notRetried,
     options: { ...defaults, ...options },
   };
 }
 
 /** Lists the tests that can run here, and the reasons why others cannot. */
-async function planTests(request: ManifestRequest, seed: number, context: Context) {
+async function planTests(request: ManifestRequest, seed: number, warn: (message: string) => void) {
   const { options, defaults, values } = request;
   const obstacles = new Set<string>();
   const plan: PlanContext = {
@@ -82,7 +84,7 @@ async function planTests(request: ManifestRequest, seed: number, context: Contex
     hasDocker: await wantsContainers(values),
     onUnavailable: ({ message }) => obstacles.add(`Some tests cannot run: ${message}.`),
   };
-  const wanted = [...(await regressionTests(request, plan, context)), ...(await expandTests(values.tests, plan))];
+  const wanted = [...(await regressionTests(request, plan, warn)), ...(await expandTests(values.tests, plan))];
 
   const wantsEngine = wanted.some((test) => needsEngine(test, values));
   const problem = wantsEngine ? await engineProblemOf(values) : null;
@@ -163,7 +165,7 @@ function pickRunOptions(options: NightlyOptions, values: NightlyValues): RunOpti
 async function regressionTests(
   { knownFailures, values }: ManifestRequest,
   plan: PlanContext,
-  context: Context,
+  warn: (message: string) => void,
 ): Promise<readonly TestCase[]> {
   const tests: TestCase[] = [];
   for (const failure of knownFailures) {
@@ -184,8 +186,7 @@ async function regressionTests(
       if (!(error instanceof UsageError)) {
         throw error;
       }
-      const message = `the known failure "${failure.fingerprint}" cannot be retried: ${error.message}`;
-      context.emit({ type: 'warning', message });
+      warn(`the known failure "${failure.fingerprint}" cannot be retried: ${error.message}`);
     }
   }
   return tests;

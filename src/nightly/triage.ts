@@ -39,6 +39,8 @@ export interface NightlyMetadata
   readonly mayBeRunning?: boolean;
   /** Why planned tests cannot run, such as a missing Docker engine, as sentences. */
   readonly obstacles?: readonly string[] | undefined;
+  /** Warnings about the known failures that cannot be retried. */
+  readonly notRetried?: readonly string[] | undefined;
 }
 
 /**
@@ -75,6 +77,11 @@ export function triage(
   const unknownSwarm = isUnknownSwarm ? [asSentence(batches[0]?.unknownReason ?? 'the swarm did not run')] : [];
   const abandoned = new Set(testCases.flatMap((test) => describeAbandoned(test, allBatches)));
   const gaps = [...describeGaps(metadata), ...abandoned, ...swarmGaps, ...unknownSwarm];
+  const inContainers = testCases.filter(({ backend, seed }) => backend === 'docker' && seed === undefined);
+  const lacksContainers = inContainers.length > 0 && !inContainers.some(({ name }) => executed.has(name));
+  if (valid === true && gaps.length === 0 && lacksContainers) {
+    gaps.push('No test in containers got a turn. Raise the budget.');
+  }
   const isIncomplete = gaps.length > 0;
 
   // The reason for the verdict comes first.
@@ -82,6 +89,7 @@ export function triage(
 
   const coverage = summarizeCoverage(testCases, batches, pastRuns);
   const warnings = [
+    ...(metadata.notRetried ?? []),
     ...(skippedTests.length > 0 ? [`${plural(skippedTests.length, 'test')} did not run`] : []),
     ...describeUncovered(coverage),
     ...tests.flatMap((test) => describeUnchecked(test, batches)),

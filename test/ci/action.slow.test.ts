@@ -23,6 +23,15 @@ describe('the action', () => {
       expect(issues).toHaveLength(1);
     }));
 
+  it('uploads its report even if another job has taken the name', async () => {
+    const job = new Job();
+    job.storage.artifacts.set('nightly', '');
+    configure(job, { tests: [passing] });
+    const { hasFailed, log } = await job.use({ issues: 'false' });
+    expect(hasFailed, log).toBe(false);
+    expect(uploadedRecord(job, [...job.storage.artifacts.keys()][1]).valid).toBe(true);
+  });
+
   it('is unknown without Docker, and says why first', async () => {
     const job = new Job({ environment: noDocker });
     configure(job, { tests: [{ ...passing, backend: undefined }] });

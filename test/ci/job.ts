@@ -138,6 +138,9 @@ export class Job {
   async #execute({ uses, run = '', with: inputs, env }: Step, values: ReadonlyMap<string, string>) {
     const entries = Object.entries(inputs ?? env ?? {});
     const filled = Object.fromEntries(entries.map(([name, text]) => [name, fill(String(text), values)]));
+    if (uses?.includes('upload-artifact') && this.storage.artifacts.has(filled['name']!)) {
+      return { status: 1, output: 'the artifact exists\n', summary: '', outputs: {} };
+    }
     if (uses !== undefined) {
       return { status: 0, output: '', summary: '', outputs: this.storage.execute(uses, filled, this.workspace) };
     }

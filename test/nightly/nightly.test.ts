@@ -484,6 +484,14 @@ describe('triage', () => {
     expect(nightlyWith(idle).valid).toBe('unknown');
   });
 
+  it('is unknown if only simulations got a turn, and warns of known failures that were not retried', () => {
+    const tests = [test('a'), test('swarm', { backend: 'sim' })];
+    expect(triage({ ...metadata, notRetried: ['no password'] }, tests, [batch('swarm', 9, [])], [])).toMatchObject({
+      valid: 'unknown',
+      warnings: expect.arrayContaining(['no password']),
+    });
+  });
+
   it('lists missing shards', () => {
     const merged = (missingShards: readonly string[]) =>
       triage({ ...metadata, missingShards }, [test('a')], [batch('a', 3, [])], []).summary;

@@ -53,7 +53,7 @@ export async function prepareNightlyJob(
     loggerOf(context, 'warning')(`the pods need the key ${key} in the Secret ${secretName}`);
   }
 
-  const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, obstacles } = manifest;
+  const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, obstacles, notRetried } = manifest;
   const input = {
     commit,
     command,
@@ -63,6 +63,7 @@ export async function prepareNightlyJob(
     budgetMs,
     tests,
     obstacles,
+    notRetried,
     options: given,
     shards,
   };

@@ -47,6 +47,7 @@ const manifest = v.object({
   seed: count,
   runsPerTest: v.nullable(count),
   missingShards: strings,
+  notRetried: v.exactOptional(strings),
   obstacles: v.exactOptional(strings),
   shard: v.object({ number: count, count }),
   budgetMs: duration,
