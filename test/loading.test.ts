@@ -21,7 +21,7 @@ async function filesLoadedBy(args: readonly string[], directory: string): Promis
   return new Set(scripts).size;
 }
 
-it('`check` of a small file loads at most 185 files', async () => {
+it('`check` of a small file loads at most 190 files', async () => {
   await withDirectory(async (directory) => {
     const history = join(directory, 'history.jsonl');
     const operation = { process: 0, f: 'write', value: 1 };
@@ -32,12 +32,12 @@ it('`check` of a small file loads at most 185 files', async () => {
     writeFileSync(history, lines.map((line) => JSON.stringify(line)).join('\n'));
     const count = await filesLoadedBy([join(built, 'cli/main.js'), 'check', history], directory);
     expect(count).toBeGreaterThan(50);
-    expect(count).toBeLessThanOrEqual(185);
+    expect(count).toBeLessThanOrEqual(190);
   });
 });
 
 it('importing the package to define a system loads no harness', async () => {
   await withDirectory(async (directory) => {
-    expect(await filesLoadedBy([join(built, 'index.js')], directory)).toBeLessThanOrEqual(64);
+    expect(await filesLoadedBy([join(built, 'index.js')], directory)).toBeLessThanOrEqual(68);
   });
 });

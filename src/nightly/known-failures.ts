@@ -3,13 +3,13 @@
 // test has passed so often that chance is an unlikely explanation.
 
 import { existsSync, readFileSync } from 'node:fs';
-import { formatTurn } from './recent-nightlies.ts';
 import * as v from 'valibot';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { replaceFile } from '../base/real/folder-files.ts';
 import { knownFailureSchema } from '../controller/store/schemas.ts';
 import { parseUntrustedJson, wrapWriteErrors } from './folder.ts';
 import type { FailureGroup, KnownFailure, NightlyRecord, NightlyRef, NightlyTest } from './nightly-record.ts';
+import { formatTurn } from './recent-nightlies.ts';
 
 /** The name of the test that repeats the run of a known failure. */
 export function regressionTestName({ fingerprint, command }: KnownFailure): string {

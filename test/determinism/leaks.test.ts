@@ -20,6 +20,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'simulator/world/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
   'raft/codec/plain-data.ts': 'encodes the `Buffer` and `Date` values that it is given',
+  'base/secrets/secrets.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',
   'simulator/tracing/traffic-explainer.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/certificates.ts': 'writes the dates of certificates, which only real networks have',

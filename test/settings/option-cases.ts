@@ -48,7 +48,8 @@ const loadedRun = ({ raft }: Runner) =>
 const nodeOptionCase =
   (args: string, check: (outcome: Outcome, runner: Runner) => Promise<void> | void): Case =>
   async (runner) => {
-    await expectUsageError(runner.probe('', args), args.replace(/(?<!^--option) .*/, ''));
+    // The error omits the value, which may be a secret.
+    await expectUsageError(runner.probe('', args), args.replace(/(=|(?<!^--option) ).*/, ''));
     await check(await runner.raft(args), runner);
   };
 

@@ -19,7 +19,7 @@ import { ScriptedDisk } from './scripted-disk.ts';
  * millisecond does not keep a driver's timer from firing. Election timeouts back off after failed
  * elections.
  */
-const delaysMs = { election: 0.01, voteResend: 0.4, heartbeat: 0.5, request: 3 } as const;
+const delaysMs = { election: 0.01, voteResend: 0.4, heartbeat: 0.005, request: 3 } as const;
 
 /** One incarnation of a node: the library's real driver with a scripted clock, disk and network. */
 export class ScriptedNode {

@@ -1,8 +1,8 @@
 // A register that spills every secret that it gets, and dies of its third write.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { json } from 'node:stream/consumers';
 import { connect } from 'node:net';
+import { json } from 'node:stream/consumers';
 
 const { DATABASE_URL, API_TOKEN, LICENSE, FROM_OPTIONS } = process.env;
 const given = [decodeURIComponent(new URL(DATABASE_URL).password), API_TOKEN, LICENSE, FROM_OPTIONS].join(' ');
