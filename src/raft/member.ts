@@ -18,7 +18,7 @@ import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import type { ProtocolConfig } from './protocol/state.ts';
 import type { BootInfo } from './storage/boot-record.ts';
 import { defaultSizes, FileStorage } from './storage/file-storage.ts';
-import { type IdSource, newId } from './storage/identity.ts';
+import { newId } from './storage/identity.ts';
 import { PeerTransport, type PeerTransportSettings } from './transport/peer-transport.ts';
 
 /**
@@ -65,7 +65,7 @@ export interface RaftPorts {
   /** Overrides the random number generator derived from the configuration's `seed`. */
   readonly random?: Random | undefined;
   /** The source of directory, incarnation and log IDs. By default, `random` and the time. */
-  readonly ids?: IdSource | undefined;
+  readonly ids?: Pick<Random, 'integer'> | undefined;
   /**
    * Creates an observer for all steps and messages. Called once. `boot` is the node's boot number,
    * starting at 1.
