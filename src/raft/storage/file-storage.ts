@@ -13,6 +13,7 @@ import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, ChaosError, errorCode, failure, success } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
+import type { Random } from '../../base/random.ts';
 import type { KnownCluster } from '../codec/directories.ts';
 import type { LogSlice, Write } from '../protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../protocol/messages.ts';
@@ -20,7 +21,6 @@ import { assertNotBackup, type BootInfo, type DirectoryOwner, recordBoot, storeC
 import { Directory } from './directory.ts';
 import { checkMark, type DurableMark, openMark, readMark } from './durable-mark.ts';
 import { logFile } from './file-format.ts';
-import type { IdSource } from './identity.ts';
 import { JobQueue } from './job-queue.ts';
 import { type LogReplay, liveSegmentNumbers, readLog, resumeLog } from './log-replay.ts';
 import { RetainedLog } from './retained-log.ts';
@@ -86,7 +86,12 @@ export class FileStorage implements Storage {
    * The first start also stores the cluster's initial members and a random directory ID. If the
    * directory has a different owner, this fails with `wrong-directory` and leaves it unchanged.
    */
-  claim(owner: DirectoryOwner, initialMembers: Configuration, random: IdSource, done: Callback<BootInfo>): void {
+  claim(
+    owner: DirectoryOwner,
+    initialMembers: Configuration,
+    random: Pick<Random, 'integer'>,
+    done: Callback<BootInfo>,
+  ): void {
     const lockAndRecordBoot = async (): Promise<BootInfo> => {
       await assertNotBackup(this.#directory);
       await this.#lock();
