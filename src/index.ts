@@ -26,8 +26,10 @@ export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export { clientProgram } from './system/client-program.ts';
 export { defineSystem } from './system/define-system.ts';
 export type {
-  Administration,
+  Action,
+  Actions,
   ClientFactory,
+  ClusterChanges,
   ClusterInfo,
   Dependency,
   FinalCheck,

@@ -412,7 +412,7 @@ export interface Cluster {
    */
   restart(node: string): Promise<void>;
   /**
-   * Kills a node and restarts it from the system's `administration.upgradeTo` image, keeping its
+   * Kills a node and restarts it from the system's `upgradeTo` image, keeping its
    * data. Resolves to the image name once the process is running, without waiting for it to
    * respond.
    */

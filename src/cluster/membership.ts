@@ -1,9 +1,9 @@
-// Changes a cluster's membership through the system's `administration`, and reads from the nodes'
+// Changes a cluster's membership through the system's `actions`, and reads from the nodes'
 // statuses whether a change has been committed.
 
 import { ChaosError, failure, type Outcome, success } from '../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
-import type { Administration, NodeDescriptor } from '../system/definition.ts';
+import type { Actions, NodeDescriptor } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
 import { awaitResponse, findLeader, nodeStatus, type ReportedStatus } from './status.ts';
@@ -73,12 +73,12 @@ function adminFailure(message: string): Outcome<void> {
 export async function runAdmin(
   cluster: Cluster,
   viaNode: string,
-  action: (administration: Administration, node: TestedNode) => Promise<unknown> | undefined,
+  action: (actions: Actions, node: TestedNode) => Promise<unknown> | undefined,
 ): Promise<Outcome<void>> {
   const timeoutMs = callTimeoutMs * cluster.timeScale;
-  const pending = action(cluster.system.administration ?? {}, new TestedNode(viaNode, cluster, timeoutMs));
+  const pending = action(cluster.system.actions ?? {}, new TestedNode(viaNode, cluster, timeoutMs));
   if (pending === undefined) {
-    return adminFailure("the system's `administration` does not define this operation");
+    return adminFailure("the system's `actions` does not define this operation");
   }
   try {
     await awaitResponse(cluster, timeoutMs, pending);

@@ -12,7 +12,7 @@
 
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { Administration } from '../system/definition.ts';
+import type { ClusterInfo, SystemDefinition } from '../system/definition.ts';
 import type { StepKind } from '../system/observer.ts';
 
 /** A nemesis (the part of a test that injects faults), configured with its options and schedule. */
@@ -187,10 +187,10 @@ export interface NemesisKind {
    */
   createSequence?(options: NemesisOptions, context: NemesisContext): FaultSequence | undefined;
   /**
-   * The `administration` function that this nemesis calls on the system under test, such as
-   * `changeMembers`.
+   * Returns the field that this nemesis needs and the system's definition lacks, such as
+   * `actions.changeMembers`, or else null.
    */
-  readonly requiredAdminAction?: keyof Administration;
+  missingField?(system: SystemDefinition, systemOptions: ClusterInfo['options']): string | null;
   /**
    * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started
    * through a wrapper program that lets the harness intercept its disk calls.

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
 import type { ClusterInfo, ImageSource, NodeStatus, SystemDefinition } from '../system/definition.ts';
 import type { TestedNode } from '../system/tested-node.ts';
-import { raftAdministration } from './administration.ts';
+import { raftActions } from './actions.ts';
 import { raftClients } from './clients.ts';
 import { raftObserver } from './observer.ts';
 import { raftOptions, raftSettings } from './options.ts';
@@ -57,7 +57,8 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     ready: { node: (node) => node.get('/status') },
     status: raftStatus,
     // The built-in node upgrades to the same image, so an upgrade is just a rolling restart.
-    administration: { ...raftAdministration, upgradeTo: image },
+    actions: raftActions,
+    upgradeTo: image,
     clients: raftClients,
   };
 }

@@ -53,15 +53,15 @@ function* systemConflicts(definition: unknown): Iterable<string> {
   if (!isRecord(definition)) {
     return;
   }
-  const { image, administration, dependencies } = definition;
+  const { image, upgradeTo, dependencies } = definition;
   const existingNodes = describeExisting(image);
 
   if (!hasProgram(definition)) {
     yield 'program, image or simulate is missing';
   }
   yield* unusedProgramFields(definition, '');
-  if (existingNodes !== null && recordOf(administration)['upgradeTo'] !== undefined) {
-    yield `administration.upgradeTo: ${existingNodes} cannot be upgraded`;
+  if (existingNodes !== null && upgradeTo !== undefined) {
+    yield `upgradeTo: ${existingNodes} cannot be upgraded`;
   }
 
   if (isRecord(dependencies)) {

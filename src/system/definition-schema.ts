@@ -19,7 +19,7 @@ import {
   stringsByName,
 } from '../base/schemas.ts';
 import { recordOf } from '../base/value-checks.ts';
-import type { Administration, Dependency, Readiness, SystemDefinition, SystemOption } from './definition.ts';
+import type { Dependency, Readiness, SystemDefinition, SystemOption } from './definition.ts';
 import type { SystemObserver } from './observer.ts';
 import type { SystemTuning } from './tuning.ts';
 
@@ -113,14 +113,9 @@ function allowsItsDefault(declared: unknown): boolean {
   return values === undefined || values.includes(defaultValue);
 }
 
-const administration = objectOf<Administration>(
-  {
-    changeMembers: v.optional(aFunction),
-    transferLeadership: v.optional(aFunction),
-    upgradeTo: v.optional(imageSchema),
-  },
-  { expected: '{ changeMembers, transferLeadership, upgradeTo }' },
-);
+// A name is part of a nemesis's options, so it must not have their separators.
+const actionName = stringMatching(/^[a-z][\w-]*$/i, 'a name of letters, digits and hyphens');
+const actions = dictionary(v.optional(aFunction), 'an object of functions', actionName);
 
 const observer = objectOf<SystemObserver>(
   {
@@ -165,7 +160,8 @@ export const systemSchema = objectOf<SystemDefinition>({
   failurePatterns: v.optional(regExpArray),
   ignorePatterns: v.optional(regExpArray),
   finalChecks: v.optional(functionsByName),
-  administration: v.optional(administration),
+  actions: v.optional(actions),
+  upgradeTo: programFields.image,
   simulateClients: v.optional(v.never('no value (it is set by the harness)')),
   observer: v.optional(observer),
   tuning: v.optional(tuning),

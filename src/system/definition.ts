@@ -72,6 +72,12 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly image?: ImageSource | ((options: Readonly<Record<Options, string>>) => ImageSource);
   /**
+   * The image of a newer version, for the `upgrade` nemesis. Nodes are restarted with it one at a
+   * time, and keep their files in `/data`. A function returns undefined if these options have no
+   * newer version. Docker only.
+   */
+  readonly upgradeTo?: ImageSource | ((options: Readonly<Record<Options, string>>) => ImageSource | undefined);
+  /**
    * The command that a container runs: a program and its arguments. If the image has an entrypoint,
    * the whole command is passed to it as arguments, as in a Compose file. If `program` is set, the
    * whole command is passed as arguments to that program.
@@ -159,7 +165,8 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly finalChecks?: Readonly<Record<string, FinalCheck<Options>>>;
 
-  readonly administration?: Administration;
+  /** The things that an operator does to a running cluster. Default runs mix them in. */
+  readonly actions?: Actions<Options>;
 
   /**
    * Starts a node on a simulated machine. Resolves once the node is serving clients on `port`.
@@ -189,7 +196,7 @@ export interface SystemDefinition<Options extends string = string> {
    * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is
    * given. A name such as `kill` covers all its faults, including the kill of all nodes at once;
    * `kill:target=one` covers only those. Defaults to `partition`, `kill`, `pause` and what
-   * `administration` allows; in a swarm, to every nemesis that the system supports.
+   * `actions` allows; in a swarm, to every nemesis that the system supports.
    */
   readonly survives?: readonly string[];
   /**
@@ -421,6 +428,13 @@ export function existingNodesOf({ image }: SystemDefinition) {
  */
 export function imageOf({ image }: SystemDefinition, options: ClusterInfo['options']): ImageSource | undefined {
   return typeof image === 'function' ? image(options) : image;
+}
+
+export function upgradeImageOf(
+  { upgradeTo }: SystemDefinition,
+  options: ClusterInfo['options'],
+): ImageSource | undefined {
+  return typeof upgradeTo === 'function' ? upgradeTo(options) : upgradeTo;
 }
 
 /**
@@ -702,10 +716,26 @@ export interface Readiness<Options extends string = string> {
 export type { NodeStatus, SystemMember };
 
 /**
- * Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade`
- * nemeses.
+ * Something that an operator does to one node, such as a compaction. It resolves when it is done,
+ * and has 10 seconds. It must be safe at any time and on any node, but may reject, as on a
+ * follower. A run warns of an action that never succeeds.
  */
-export interface Administration {
+export type Action<Options extends string = string> = (
+  node: TestedNode,
+  cluster: ClusterInfo<Options>,
+) => Promise<unknown>;
+
+/**
+ * An operator's actions by name. Apart from the `ClusterChanges`, each is an `Action`, which the
+ * nemesis `action` runs and interrupts with faults.
+ */
+export interface Actions<Options extends string = string> extends ClusterChanges<Options> {
+  // `CallableFunction` admits the other signatures, and leaves the parameters' types to `Action`.
+  readonly [name: string]: Action<Options> | CallableFunction | undefined;
+}
+
+/** The actions that the `membership` and `transfer` nemeses call, with further arguments. */
+export interface ClusterChanges<Options extends string = string> {
   /**
    * Changes the cluster's membership to `members`. `node` is the node that receives the request:
    * the leader if it is known, otherwise any running node.
@@ -713,12 +743,11 @@ export interface Administration {
   readonly changeMembers?: (
     node: TestedNode,
     members: { readonly voters: readonly NodeDescriptor[]; readonly learners: readonly NodeDescriptor[] },
-    cluster: ClusterInfo,
+    cluster: ClusterInfo<Options>,
   ) => Promise<unknown>;
-  readonly transferLeadership?: (leader: TestedNode, to: NodeDescriptor, cluster: ClusterInfo) => Promise<unknown>;
-  /**
-   * The image for a newer version of the system. Nodes are restarted with this image one at a time,
-   * and keep their files in `/data`. Docker only.
-   */
-  readonly upgradeTo?: ImageSource;
+  readonly transferLeadership?: (
+    leader: TestedNode,
+    to: NodeDescriptor,
+    cluster: ClusterInfo<Options>,
+  ) => Promise<unknown>;
 }

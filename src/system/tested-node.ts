@@ -7,6 +7,8 @@ import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts'
 import { noteRequest, redact } from '../base/secrets/secrets.ts';
 import type { Operation } from '../history/operation.ts';
 
+const maxStderrChars = 500;
+
 /** A node in a running cluster, as passed to a system's functions and clients. */
 export class TestedNode {
   readonly name: string;
@@ -110,6 +112,23 @@ export class TestedNode {
     headers?: ApiRequest['headers'],
   ): Promise<HttpResponse<Body>> {
     return this.#send(toRequest(method.toUpperCase(), path, body, headers), toHttpResponse<Body>);
+  }
+
+  /**
+   * Runs a program with its arguments in the node's container, without a shell, and resolves to its
+   * standard output. Rejects with the code `command-failed`, the exit status and the standard error
+   * if it fails, and also if the node is down or time runs out. A simulation has no commands.
+   */
+  async exec(command: readonly string[]): Promise<string> {
+    if (this.#access.exec === undefined) {
+      throw new ChaosError('not-simulated', `node.exec cannot run ${command[0]} in a simulation`);
+    }
+    const { status, stdout, stderr } = await this.#access.exec(this.name, command, this.#timeoutMs);
+    if (status !== 0) {
+      const reason = redact(stderr.trim() || stdout.trim()).slice(-maxStderrChars);
+      throw new ChaosError('command-failed', `${command[0]} exited with status ${status}: ${reason}`);
+    }
+    return stdout;
   }
 
   /**
@@ -243,6 +262,13 @@ interface NodeAccess {
   /** Resolves to the address at which clients can reach another port on the node. */
   reachableAddress(node: string, port: number): Promise<Address>;
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
+  exec?(node: string, command: readonly string[], timeoutMs: number): Promise<CommandResult>;
+}
+
+export interface CommandResult {
+  readonly status: number;
+  readonly stdout: string;
+  readonly stderr: string;
 }
 
 /** An HTTP response with a non-2xx status. */

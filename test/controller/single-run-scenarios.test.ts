@@ -39,7 +39,7 @@ it('gives five seeds five scenarios, and a random seed the standard one', () => 
 });
 
 it('follows the pauses and partitions of a replicated system with faults that aim at its leaders', () => {
-  const led = { status: async () => ({ isLeader: true }), administration: { transferLeadership: async () => {} } };
+  const led = { status: async () => ({ isLeader: true }), actions: { transferLeadership: async () => {} } };
   const [, , pauses, , partitions] = series({}, led).map(nemesesIn);
   expect(pauses).toEqual([
     'pause:target=leader:every=8:for=6:until=60',

@@ -39,7 +39,7 @@ export class TestNamespace {
 
   /** Deploys examples/kubernetes/etcd.yaml with Debian's etcd. */
   async deployEtcd(edit = (manifest: string) => manifest): Promise<void> {
-    const system = { ...raft, name: 'etcd', image: { packages: ['etcd-server'] }, administration: {} };
+    const system = { ...raft, name: 'etcd', image: { packages: ['etcd-server'] }, upgradeTo: () => undefined };
     const { node } = await clusterImages({ system, environment: process.env, log });
     const manifest = readFileSync('examples/kubernetes/etcd.yaml', 'utf8').replace('image: etcd', `image: ${node}`);
     await this.admin.run(['create', '--filename=-'], { input: edit(manifest) });

@@ -9,7 +9,7 @@ import { untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
 import { withOverrides } from './with-overrides.ts';
 
-const { status, administration, ...minimalSystem } = raft;
+const { status, actions, ...minimalSystem } = raft;
 
 /** The built-in nodes, described as a system with fewer features, and probed as in Docker. */
 async function startCluster(system: SystemDefinition) {
@@ -70,8 +70,6 @@ it.each([
   const definition = { ...minimalSystem, clients: { register: () => ({ read: async () => 1, write: async () => 1 }) } };
   const complete = (system: SystemDefinition) => () =>
     specOf({ backend: 'docker', nemeses: [nemesis], system: { definition: system, module: './its.ts' } }, 1);
-  expect(complete(definition)).toThrow(
-    `--system ./its.ts has no administration.${name}, which --nemesis ${nemesis} calls`,
-  );
-  expect(complete({ ...definition, ...(administration === undefined ? {} : { administration }) })).not.toThrow();
+  expect(complete(definition)).toThrow(`--system ./its.ts has no actions.${name}, which --nemesis ${nemesis} needs`);
+  expect(complete({ ...definition, ...(actions === undefined ? {} : { actions }) })).not.toThrow();
 });

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { Administration, Dependency, Readiness, SystemDefinition } from '../../src/system/definition.ts';
+import type { ClusterChanges, Dependency, Readiness, SystemDefinition } from '../../src/system/definition.ts';
 import { compileAddOn } from '../support/add-on.ts';
 import {
   type Case,
@@ -170,8 +170,14 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       expect((await expectVerdict(checking(check), 'unknown')).json.summary).toContain(reason);
     }
   },
-  administration: ({ probe }) =>
-    expectUsageError(probe('administration: { transfer: () => {} }'), 'administration.transfer'),
+  upgradeTo: {
+    sim: ({ probe }) => expectUsageError(probe(withActions, '--nemesis upgrade'), 'upgradeTo'),
+    docker: async ({ probe }) =>
+      expect(output(await probe(`${withActions}, ${shellImage}`, '--nemesis upgrade'), 'n1')).toContain(
+        'file upgraded',
+      ),
+  },
+  actions: ({ probe }) => expectUsageError(probe('actions: { transferLeadershp: () => {} }'), 'transferLeadership'),
   simulate: {
     sim: async ({ probe }) => {
       const outcome = await expectVerdict(probe(`${simulated}, ready: { node: (node) => node.get('/') }`), true);
@@ -227,7 +233,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     for (const args of ['', 'no--nemesis', 'no--nemesis --seeds 3']) {
       await expectUsageError(probe(`survives: ['kil']`, args), 'no nemesis "kil"');
       await expectUsageError(probe(`survives: ['kill:taget=one']`, args), 'taget');
-      await expectUsageError(probe(`survives: ['transfer'], nodes: 3`, args), 'administration.transferLeadership');
+      await expectUsageError(probe(`survives: ['transfer'], nodes: 3`, args), 'actions.transferLeadership');
     }
     if (backend === 'docker') {
       return;
@@ -268,26 +274,19 @@ export const readyCases: Readonly<Record<keyof Readiness, Case>> = {
   clusterTimeoutMs: ({ probe }) => expectTimeout(probe(`ready: { cluster: ${neverReady}, clusterTimeoutMs: 500 }`)),
 };
 
-const withAdministration = `nodes: 3,
+const withActions = `nodes: 3,
   status: async ({ name }) => ({ isLeader: name === 'n1', members: ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' })) }),
-  administration: {
+  actions: {
     changeMembers: (node) => node.get('/note/members'),
     transferLeadership: (node) => node.get('/note/transfer'),
-    upgradeTo: { packages: [], files: { '/srv/probe.mjs': ${probeProgram} }, run: ['echo -n upgraded > /etc/probe.conf'] },
-  }`;
-
-export const administrationCases: Readonly<Record<keyof Administration, Case>> = {
-  changeMembers: async ({ probe }) =>
-    expect(output(await probe(withAdministration, '--nemesis membership'), 'n1')).toContain('note members'),
-  transferLeadership: async ({ probe }) =>
-    expect(output(await probe(withAdministration, '--nemesis transfer'), 'n1')).toContain('note transfer'),
-  upgradeTo: {
-    sim: ({ probe }) => expectUsageError(probe(withAdministration, '--nemesis upgrade'), 'administration.upgradeTo'),
-    docker: async ({ probe }) =>
-      expect(output(await probe(`${withAdministration}, ${shellImage}`, '--nemesis upgrade'), 'n1')).toContain(
-        'file upgraded',
-      ),
   },
+  upgradeTo: { packages: [], files: { '/srv/probe.mjs': ${probeProgram} }, run: ['echo -n upgraded > /etc/probe.conf'] }`;
+
+export const actionCases: Readonly<Record<keyof ClusterChanges, Case>> = {
+  changeMembers: async ({ probe }) =>
+    expect(output(await probe(withActions, '--nemesis membership'), 'n1')).toContain('note members'),
+  transferLeadership: async ({ probe }) =>
+    expect(output(await probe(withActions, '--nemesis transfer'), 'n1')).toContain('note transfer'),
 };
 
 const dropCommits = '--nemesis network:fault=drop-commits';

@@ -1,4 +1,4 @@
-import { administrationCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
+import { actionCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
 import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 
 /** These run several swarms each. */
@@ -12,7 +12,7 @@ export const isQuickInDocker = (setting: string): boolean =>
 export const tables = {
   definition: definitionCases,
   ready: readyCases,
-  administration: administrationCases,
+  actions: actionCases,
   dependency: dependencyCases,
   option: optionCases,
   latency: latencyCases,

@@ -8,4 +8,4 @@ async function changeMembers({ name }) {
   }
 }
 
-export default defineSystem({ ...leaderOnly, status: undefined, administration: { changeMembers } });
+export default defineSystem({ ...leaderOnly, status: undefined, actions: { changeMembers } });

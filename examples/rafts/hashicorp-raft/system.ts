@@ -21,7 +21,7 @@ export default defineSystem({
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power', 'transfer', 'membership'],
   status: (node) => node.get('/status'),
-  administration: {
+  actions: {
     transferLeadership: (leader, to) => post(leader, `/transfer/${to.name}`),
     changeMembers: async (leader, { voters, learners }, { nodes }) => {
       const kept = [...voters, ...learners].map(({ name }) => name);

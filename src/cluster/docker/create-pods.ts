@@ -16,6 +16,7 @@ import {
   imageOf,
   type NodeDescriptor,
   type SystemDefinition,
+  upgradeImageOf,
   workersOf,
 } from '../../system/definition.ts';
 import { prepareProgram } from '../../system/program.ts';
@@ -143,7 +144,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
 
   // An upgrade keeps the agent, and copies the node's data into a container of the new image.
   const upgrade = async (): Promise<string> => {
-    const source = system.administration?.upgradeTo ?? imageOf(system, plan.options);
+    const source = upgradeImageOf(system, plan.options) ?? imageOf(system, plan.options);
     const upgradeSettings = await containerSettings(plan, planned, source, images.upgrade);
     const containerName = resourceName(runId, `${node}-upgrade-${lifecycle.startCount}`);
     const upgraded = await process.replace(async (previous) => {

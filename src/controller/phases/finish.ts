@@ -95,7 +95,7 @@ function awaitNodes({
   return awaitRecovery(cluster, workload, perform, record, {
     timeoutMs: options.recoveryTimeoutMs,
     deadline: crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs)),
-    restoresMembership: cluster.system.administration?.changeMembers !== undefined,
+    restoresMembership: cluster.system.actions?.changeMembers !== undefined,
     crashes,
   });
 }

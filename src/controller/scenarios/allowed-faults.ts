@@ -5,6 +5,7 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { upgradeImageOf } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { fitsPlatform } from '../spec/kubernetes.ts';
 import { machineCountOf, type ScenarioContext, type SystemConfig } from './scenario.ts';
@@ -14,14 +15,20 @@ const defaultTolerated = ['partition', 'kill', 'pause'];
 
 /** The faults that scenarios may use. The options of each, such as `target=one`, are binding. */
 export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] {
-  const { given, mode, system } = context;
-  const claimed = mode === 'swarm' ? simulatedFaults(context) : (system.survives ?? defaultTolerated).map(parseNemesis);
+  const { given, mode } = context;
+  const claimed = mode === 'swarm' ? simulatedFaults(context) : claimedFaults(context);
   // A bare name, such as `--nemesis kill`, does not widen what the system claims about that kind.
   const named = given.nemeses?.flatMap((spec) => {
     const claims = claimed.filter((claim) => claim.name === spec.name && isSchedulable(claim));
     return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
   });
   return (named ?? claimed).filter((spec) => fitsCluster(context, spec));
+}
+
+/** A system may list `upgrade`, and have no newer version for some of its options. */
+function claimedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
+  const listed = (system.survives ?? defaultTolerated).map(parseNemesis);
+  return listed.filter(({ name }) => name !== 'upgrade' || upgradeImageOf(system, options) !== undefined);
 }
 
 /** Whether a scenario may use this kind of fault with any options. */
@@ -57,8 +64,7 @@ export function survivesFullRestart({ system }: SystemConfig, chosen: readonly N
 /** The faults that a system supports in both backends, if it does not list what it survives. */
 export function portableFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const adminFaults = nemesisKinds.filter(
-    ({ requiredAdminAction, randomOptions }) =>
-      randomOptions && requiredAdminAction && system.administration?.[requiredAdminAction],
+    ({ missingField, randomOptions }) => randomOptions && missingField?.(system, options) === null,
   );
   const all = [
     ...defaultTolerated,
@@ -73,13 +79,10 @@ export function portableFaults({ system, options }: SystemConfig): readonly Neme
  * `disk` then requires `observer.corruption`, because many programs store nothing on disk.
  */
 function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
-  const { administration, observer, tuning } = system;
+  const { observer, tuning } = system;
   const unsafe = tuning?.unsafeFaults?.(options) ?? [];
   const supported = nemesisKinds
-    .filter(
-      ({ requiredAdminAction }) =>
-        requiredAdminAction === undefined || administration?.[requiredAdminAction] !== undefined,
-    )
+    .filter(({ missingField }) => !missingField?.(system, options))
     .map(({ name }) => name)
     .filter((name) => !unsafe.includes(name) && fitsPlatform(nemesisSpec(name)));
   if (system.survives !== undefined) {

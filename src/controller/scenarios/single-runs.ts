@@ -74,10 +74,10 @@ export function crashes(turn: Turn): Plan | null {
  * a partition until after it.
  */
 export function partitions(turn: Turn): Plan | null {
-  const { status, administration, survives: claimed = ['transfer'] } = turn.system;
+  const { status, actions, survives: claimed = ['transfer'] } = turn.system;
   const shapes = nemesisSpec('partition', repeatSchedule(turn, 9, 6));
 
-  const canTransfer = administration?.transferLeadership !== undefined && claimed.includes('transfer');
+  const canTransfer = actions?.transferLeadership !== undefined && claimed.includes('transfer');
   const elections = nemesisSpec('partition', { shape: 'isolate-leader', every: 'election', for: 3 });
   const transfers = canTransfer ? [nemesisSpec('transfer', { every: 1, for: 0.5 })] : [];
   const consensus = status === undefined ? null : { durationMs: 15_000, nemeses: [elections, ...transfers] };

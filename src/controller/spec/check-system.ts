@@ -2,6 +2,7 @@ import { closestMatch, didYouMean, UsageError } from '../../base/errors.ts';
 import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
 import { createNemesis, fitsClusterSize, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { clusterChangeNames } from '../../system/actions.ts';
 import { dependenciesOf, existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { workloads } from '../../workload/workloads.ts';
@@ -40,7 +41,7 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
   const known = [...workloads, run.workload];
   checkField('survives', () => {
     for (const spec of system.survives ?? []) {
-      checkSurvives(parseNemesis(spec), system, run.nodes);
+      checkSurvives(parseNemesis(spec), system, run);
     }
   });
   for (const [name, { survives = [] }] of dependenciesOf(system)) {
@@ -51,6 +52,14 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
     const names = known.map(({ name, client }) => client ?? name);
     for (const name of Object.keys(system.clients)) {
       rejectTypo(name, names);
+    }
+  });
+  checkField('actions', () => {
+    for (const name of Object.keys(system.actions ?? {})) {
+      const nearest = clusterChangeNames.includes(name) ? null : closestMatch(name, clusterChangeNames);
+      if (nearest !== null) {
+        throw badSystem(`${name} looks like a misspelling of ${nearest}`, 'Correct it, or choose another name.');
+      }
     }
   });
   checkField('guarantees', () => checkGuarantees(system.guarantees?.(run.options) ?? {}, known, system.clients));
@@ -69,17 +78,18 @@ function checkNodeCount(system: SystemDefinition, run: RunContext): void {
   }
 }
 
-function checkSurvives(spec: NemesisSpec, system: SystemDefinition, nodes: readonly string[]): void {
+function checkSurvives(spec: NemesisSpec, system: SystemDefinition, { nodes, options }: RunContext): void {
   if (fitsClusterSize(spec, nodes.length)) {
     // Creating the nemesis validates its options. A second, empty host lets `shape=hosts` pass.
     createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
   }
 
-  const { name, requiredAdminAction } = getNemesisKind(spec.name);
-  if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) {
-    return;
+  const { name, missingField } = getNemesisKind(spec.name);
+  const field = missingField?.(system, options);
+  const dependsOnOptions = field === 'upgradeTo' && system.upgradeTo !== undefined;
+  if (field && !dependsOnOptions) {
+    throw badSystem(`the nemesis ${name} needs ${field}`, `Add it, or remove ${name}.`);
   }
-  throw badSystem(`the nemesis ${name} needs administration.${requiredAdminAction}`, `Add it, or remove ${name}.`);
 }
 
 function checkGuarantees(guarantees: unknown, known: readonly Workload[], clients: object): void {

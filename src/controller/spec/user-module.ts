@@ -96,9 +96,8 @@ export async function prepareSystem(input: SystemDefinition, name: string, file:
   const folder = file === null ? process.cwd() : dirname(file);
   const resolved = { ...definition, ...resolveFiles(definition, folder, name) };
 
-  const { administration } = definition;
-  if (administration?.upgradeTo !== undefined) {
-    resolved.administration = { ...administration, upgradeTo: resolveImagePaths(administration.upgradeTo, folder) };
+  if (definition.upgradeTo !== undefined) {
+    resolved.upgradeTo = resolveUpgradePaths(definition.upgradeTo, folder);
   }
   const dependencies = [...dependenciesOf(definition)].map(
     ([dependency, config]) => [dependency, { ...config, ...resolveFiles(config, folder, name) }] as const,
@@ -238,4 +237,17 @@ function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder
     return { ...absolute, context: resolve(folder, context) };
   }
   return { ...absolute, context: resolveSources(context) };
+}
+
+/** Like `resolveImagePaths`, but a function may return no image. */
+function resolveUpgradePaths(upgradeTo: NonNullable<SystemDefinition['upgradeTo']>, folder: string): typeof upgradeTo {
+  if (typeof upgradeTo !== 'function') {
+    return resolveImagePaths(upgradeTo, folder);
+  }
+  const images = new Map<string, ReturnType<typeof upgradeTo>>();
+  return (options) =>
+    getOrCreate(images, JSON.stringify(options), () => {
+      const returned = withoutWatchdog(() => upgradeTo(options));
+      return returned === undefined ? undefined : resolveImagePaths(requireImage(returned), folder);
+    });
 }

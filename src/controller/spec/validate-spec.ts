@@ -5,8 +5,9 @@ import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
+import type { NemesisKind } from '../../nemesis/nemesis.ts';
 import { createNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
-import { type Administration, type SystemDefinition, suggestBackend } from '../../system/definition.ts';
+import { type SystemDefinition, suggestBackend } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
@@ -63,7 +64,8 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     requireLoneRollback(nemesis, spec);
 
     // Some nemeses need something of the system.
-    const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
+    const kind = getNemesisKind(nemesis.name, userNemeses);
+    const { name } = kind;
     if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined) {
       throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
     }
@@ -80,9 +82,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
       const remedy = `Omit it.${suggestBackend('sim', system)}`;
       throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
     }
-    if (requiredAdminAction !== undefined) {
-      requireAdminAction(spec, system, name, requiredAdminAction);
-    }
+    requireFields(spec, system, kind);
   }
 }
 
@@ -105,22 +105,18 @@ function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpe
   }
 }
 
-function requireAdminAction(
-  spec: RunSpec,
-  system: SystemDefinition,
-  nemesis: string,
-  action: keyof Administration,
-): void {
+function requireFields(spec: RunSpec, system: SystemDefinition, { name, missingField }: NemesisKind): void {
   // An upgrade to the same image is a rolling restart, which can be simulated.
-  const keepsImage = system.image !== undefined && system.administration?.upgradeTo === system.image;
-  if (action === 'upgradeTo' && spec.backend === 'sim' && !keepsImage) {
-    const message = `${systemFlag(spec)} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
+  const keepsImage = system.image !== undefined && system.upgradeTo === system.image;
+  if (name === 'upgrade' && spec.backend === 'sim' && !keepsImage) {
+    const message = `${systemFlag(spec)} cannot be simulated with the nemesis upgrade: upgradeTo is an image`;
     throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
   }
-  if (system.administration?.[action] === undefined) {
+  const field = missingField?.(system, spec.system.options);
+  if (field) {
     throw usageError(
-      `${systemFlag(spec)} has no administration.${action}, which --nemesis ${nemesis} calls`,
-      "Add that function to the system's module, or omit the nemesis.",
+      `${systemFlag(spec)} has no ${field}, which --nemesis ${name} needs`,
+      "Add it to the system's module, or omit the nemesis.",
     );
   }
 }

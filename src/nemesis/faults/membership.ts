@@ -72,7 +72,7 @@ export const membership: NemesisKind = {
   },
   needsMultipleNodes: true,
   wipesNodes: true,
-  requiredAdminAction: 'changeMembers',
+  missingField: ({ actions }) => (actions?.changeMembers ? null : 'actions.changeMembers'),
   createFault: (target, cluster) => createFault(String(target['shape']), parseStages(target, cluster), cluster),
   randomOptions: (random) => ({
     ...randomChoiceOption(random, 'target', targets),

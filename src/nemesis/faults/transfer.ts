@@ -26,7 +26,7 @@ export const transfer: NemesisKind = {
     const hops = Math.round(parseNumberOption('transfer', 'hops', options.get('hops') ?? '3', 1, 20));
     return async (cluster) => ({ nodes: await chooseTransferees(hops, cluster, context) });
   },
-  requiredAdminAction: 'transferLeadership',
+  missingField: ({ actions }) => (actions?.transferLeadership ? null : 'actions.transferLeadership'),
   createFault: (target, cluster) => createFault(targetedNodes(target, cluster), cluster),
   randomOptions: (random) => ({ hops: String(random.pick([1, 3, 10])) }),
 };

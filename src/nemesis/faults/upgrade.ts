@@ -1,3 +1,4 @@
+import { upgradeImageOf } from '../../system/definition.ts';
 import type { NemesisKind } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';
@@ -8,9 +9,9 @@ import { orderLeaderLast, rollingRestart } from './rolling.ts';
 export const upgrade: NemesisKind = {
   name: 'upgrade',
   impact: 'planned-change',
-  summary: 'rolling upgrade to the image in administration.upgradeTo; nodes keep their data',
+  summary: 'rolling upgrade to the image in upgradeTo; nodes keep their data',
   options: {},
-  requiredAdminAction: 'upgradeTo',
+  missingField: (system, options) => (upgradeImageOf(system, options) ? null : 'upgradeTo'),
   create:
     (_, { random }) =>
     async (cluster) => ({ nodes: await orderLeaderLast(cluster, random) }),

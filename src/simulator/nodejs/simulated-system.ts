@@ -226,7 +226,7 @@ function createProcessRunner(process: SimProcess, clock: Clock): RunInProcess {
  * inside a simulated process.
  */
 function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Partial<SystemDefinition> {
-  const { ready, administration, status, version, clients, finalChecks } = system;
+  const { ready, actions, status, version, clients, finalChecks } = system;
   const bindReady = (dependency: Dependency): Dependency =>
     dependency.ready ? { ...dependency, ready: bindMethods(dependency.ready, run) } : dependency;
   const clientFactories = Object.entries(clients).flatMap(([workload, open]) => {
@@ -242,7 +242,7 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
     ...mapDependencies(system, bindReady),
     ready: ready && bindMethods(ready, run),
     finalChecks: finalChecks && bindMethods(finalChecks, run),
-    administration: administration && bindMethods(administration, run),
+    actions: actions && bindMethods(actions, run),
     ...bindMethods({ status, version }, run),
   };
   // The result is spread over the definition, so what the module lacks must stay absent.

@@ -23,6 +23,7 @@ import {
   imageOf,
   programOf,
   type SystemDefinition,
+  upgradeImageOf,
 } from '../../../system/definition.ts';
 import { engineMessage, followProgress } from '../engine.ts';
 import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
@@ -65,8 +66,8 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const base = await baseImage(docker, environment, log);
   const builder = new ImageBuilder(docker, base, log);
 
-  const { name, image, administration } = options.system;
-  const upgradeTo = administration?.upgradeTo;
+  const { name, image } = options.system;
+  const upgradeTo = upgradeImageOf(options.system, options.systemOptions ?? {});
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) {

@@ -1,5 +1,5 @@
 import { formatAddress } from '../base/ports/network.ts';
-import type { Administration, NodeDescriptor } from '../system/definition.ts';
+import type { Actions, NodeDescriptor } from '../system/definition.ts';
 import { post } from './clients.ts';
 import { peerPort } from './program/settings.ts';
 
@@ -7,7 +7,7 @@ import { peerPort } from './program/settings.ts';
  * Performs membership changes and leadership transfers on this project's Raft nodes through their
  * client API (src/node/program/client-api.ts).
  */
-export const raftAdministration: Administration = {
+export const raftActions: Actions = {
   changeMembers: (node, { voters, learners }) =>
     post(node, '/members', { voters: addressesOf(voters), learners: addressesOf(learners) }),
   transferLeadership: (leader, to) => post(leader, '/transfer', { to: to.name }),
