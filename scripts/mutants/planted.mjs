@@ -769,6 +769,20 @@ export const mistakes = [
     to: 'true',
   },
   {
+    name: 'stop-picks-longest-log',
+    what: 'a stopping leader chooses its successor by what it has stored, whatever it has yet to apply',
+    file: 'status',
+    from: 'follower.lag < best.lag',
+    to: 'follower.match > best.match',
+  },
+  {
+    name: 'configurations-compared-by-index',
+    what: 'a deposed leader with an uncommitted configuration rejects a leader that was added at a lower index',
+    file: 'transport/roster',
+    from: 'configurationTerm === this.#configurationTerm',
+    to: 'true',
+  },
+  {
     name: 'stamp-not-copied',
     what: "the log keeps the caller's stamp object, which the caller modifies after the call",
     file: 'config-validation',

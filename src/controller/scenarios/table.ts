@@ -59,7 +59,7 @@ const slowRestores = underSteadyLoad(
     limits: 'maxUnappliedBytes=11000',
     padding: '0',
   },
-  ['transfer:hops=1'],
+  ['transfer:hops=1', 'kill:target=leader:signal=term'],
 );
 
 export const scenarios: readonly Scenario[] = [
@@ -178,7 +178,7 @@ export const scenarios: readonly Scenario[] = [
     summary: 'new leaders send snapshots to a slow node, where they queue up behind messages, reads and retries',
     mode: 'swarm',
     weight: 0,
-    tunedWeight: 2,
+    tunedWeight: 4,
     ...slowRestores,
     // The application `disk` may lack the code of a planted bug.
     applies: (context) =>
@@ -203,7 +203,10 @@ export const scenarios: readonly Scenario[] = [
     mode: 'swarm',
     weight: 0,
     tunedWeight: 7,
-    ...combining(['membership:target=one:shape=concurrent'], ['partition:shape=isolate-one', 'kill:target=one']),
+    ...combining(
+      ['membership:target=one:shape=concurrent'],
+      ['partition:shape=isolate-one', 'partition:shape=isolate-leader', 'kill:target=one'],
+    ),
   },
   {
     name: 'absent-member',
