@@ -37,7 +37,7 @@ const distinctNames = v.pipe(
 );
 
 export const expectedImage =
-  "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
+  "the name of an image, or { packages }, { conda }, { go }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
 
 const imageFiles = dictionary(nonEmptyString, 'an object', stringMatching(/^\//, 'an absolute path in the image'));
 const imageSetup = { files: v.optional(imageFiles), run: v.optional(stringArray) };
@@ -53,6 +53,10 @@ const imageKinds = {
     buildArgs: v.optional(stringsByName),
   },
   conda: { conda: stringArray, ...imageSetup },
+  go: {
+    go: stringMatching(/^\w\S*@(v\d+\.\d+\.\d\S*|[\da-f]{7,})$/, 'PACKAGE@VERSION, with a full version or a commit'),
+    ...imageSetup,
+  },
   packages: { packages: stringArray, ...imageSetup },
   files: { ...imageSetup, files: imageFiles },
 };

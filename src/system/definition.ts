@@ -343,6 +343,11 @@ export type ImageSource =
    * versions of many databases are available on conda-forge. Requires `micromamba` on this machine.
    */
   | ({ readonly conda: readonly string[] } & ImageSetup)
+  /**
+   * An image with a Go program, such as `github.com/nats-io/nats-server/v2@v2.12.1`, compiled
+   * without cgo into /usr/local/bin. Requires `go` on this machine.
+   */
+  | ({ readonly go: string } & ImageSetup)
   /** A Debian image with programs of your own. */
   | (Required<Pick<ImageSetup, 'files'>> & ImageSetup)
   /**

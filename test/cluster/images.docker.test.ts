@@ -53,7 +53,7 @@ describe.runIf(await needsDocker())('an image with packages of conda-forge', () 
 
   it('reports that micromamba is missing', async () => {
     vi.stubEnv('PATH', '/nowhere');
-    await expect(imageFor('2.0')).rejects.toMatchObject({ code: 'no-micromamba' });
+    await expect(imageFor('2.0')).rejects.toMatchObject({ code: 'no-installer' });
   });
 });
 

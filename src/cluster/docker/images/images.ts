@@ -5,11 +5,10 @@
 // Built images start from one *base* image, although the type `BaseImage` describes any image. A
 // *context* is the set of files that a build is given, including its Dockerfile.
 
-import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { isDeepStrictEqual, promisify } from 'node:util';
+import { isDeepStrictEqual } from 'node:util';
 import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
@@ -28,6 +27,7 @@ import {
 import { engineMessage, followProgress } from '../engine.ts';
 import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
 import { type BuildContext, contextArchive, contextDigest, listFiles, loadContext } from './build-context.ts';
+import { condaInstaller, goInstaller, type Installer } from './installers.ts';
 import { programContext } from './program-context.ts';
 
 /** The images for a cluster's containers. */
@@ -146,7 +146,10 @@ class ImageBuilder {
     }
     const name = imageName(systemName);
     if ('conda' in image) {
-      return this.#condaImage(name, image);
+      return this.#installedImage(name, condaInstaller(image.conda), image);
+    }
+    if ('go' in image) {
+      return this.#installedImage(name, goInstaller(image.go), image);
     }
     if ('container' in image || 'compose' in image || 'kubernetes' in image) {
       return null;
@@ -195,15 +198,15 @@ class ImageBuilder {
     return ensureImage(this.#docker, reference, this.#log);
   }
 
-  async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
-    const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-conda-'));
+  async #installedImage(name: string, installer: Installer, setup: ImageSetup): Promise<BaseImage> {
+    const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-install-'));
     const createFiles = async () => {
-      this.#log(`installing ${conda.join(', ')} from conda-forge`);
-      await installPackages(conda, join(folder, 'conda'));
-      return listFiles(join(folder, 'conda'), 'conda');
+      this.#log(installer.activity);
+      await installer.install(folder);
+      return listFiles(join(folder, 'installed'), 'installed');
     };
     try {
-      const context = await setupContext(condaLines(conda), additions);
+      const context = await setupContext([...installer.lines, 'RUN mkdir -p /data'], setup);
       return await this.buildIfMissing(name, context, { createFiles });
     } finally {
       await rm(folder, { recursive: true, force: true });
@@ -242,23 +245,6 @@ function debianLines(packages: readonly string[]): readonly string[] {
   return ['ENV DEBIAN_FRONTEND=noninteractive', `RUN ${install} && rm -rf /var/lib/apt/lists/* && mkdir -p /data`];
 }
 
-type CondaPackages = Extract<ImageSource, { readonly conda: readonly string[] }>;
-
-/**
- * The install prefix for conda-forge packages in the image. This path is embedded in the installed
- * files.
- */
-const condaFolder = '/opt/conda';
-
-function condaLines(packages: readonly string[]): readonly string[] {
-  return [
-    `LABEL raft-chaos.packages=${JSON.stringify(packages.join(' '))}`,
-    `COPY conda ${condaFolder}`,
-    `ENV PATH=${condaFolder}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
-    'RUN mkdir -p /data',
-  ];
-}
-
 /**
  * Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the
  * commands.
@@ -274,29 +260,4 @@ async function setupContext(lines: readonly string[], { files = {}, run = [] }: 
   const header = ['ARG BASE_IMAGE', 'FROM ${BASE_IMAGE}', 'LABEL raft-chaos.image=node', 'ENTRYPOINT []'];
   const dockerfile = [...header, ...lines, ...additions].join('\n');
   return new Map([...copied.flat(), ['Dockerfile', { text: `${dockerfile}\n` }]]);
-}
-
-/**
- * Installs packages on this machine rather than inside the image, because only this machine has the
- * user's mirrors and certificates.
- */
-async function installPackages(packages: readonly string[], folder: string): Promise<void> {
-  const locationArgs = ['--prefix', folder, '--relocate-prefix', condaFolder, '--channel', 'conda-forge'];
-  const args = ['create', '--yes', '--quiet', ...locationArgs, ...packages];
-  try {
-    await promisify(execFile)('micromamba', args, { maxBuffer: 2 ** 26 });
-  } catch (cause) {
-    const { code, stderr = '', stdout = '' } = cause as { code?: unknown; stderr?: string; stdout?: string };
-    if (code === 'ENOENT') {
-      throw new ChaosError('no-micromamba', 'the image needs conda-forge packages, but micromamba is not installed', {
-        remedy: 'Install it (https://mamba.readthedocs.io), or use an image that contains the program.',
-        cause,
-      });
-    }
-    const outputTail = `${stdout}${stderr}`.trim().split(/\s*\n/).slice(-8).join('; ');
-    throw new ChaosError('image-build-failed', `micromamba ${args.join(' ')}: ${outputTail}`, {
-      remedy: 'Check the package names and versions: `micromamba search -c conda-forge NAME` lists them.',
-      cause,
-    });
-  }
 }

@@ -1,0 +1,86 @@
+// Installs an image's programs on this machine rather than inside the image, because only this
+// machine has the user's mirrors, certificates and caches.
+
+import { type ExecFileOptions, execFile } from 'node:child_process';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { ChaosError } from '../../../base/errors.ts';
+
+export interface Installer {
+  /** A progress message. */
+  readonly activity: string;
+  /** The lines of a Dockerfile that copy the folder `installed`, and name what it contains. */
+  readonly lines: readonly string[];
+  /** Creates `installed` in an empty folder. */
+  readonly install: (folder: string) => Promise<void>;
+}
+
+interface Tool {
+  readonly command: 'micromamba' | 'go';
+  readonly url: string;
+  readonly remedy: string;
+}
+
+const micromamba: Tool = {
+  command: 'micromamba',
+  url: 'https://mamba.readthedocs.io',
+  remedy: 'Check the package names and versions: `micromamba search -c conda-forge NAME` lists them.',
+};
+
+const go: Tool = {
+  command: 'go',
+  url: 'https://go.dev/dl',
+  remedy: 'Check the package and its version: `go list -m -versions MODULE` lists them.',
+};
+
+/** The install prefix in the image. This path is embedded in the installed files. */
+const condaFolder = '/opt/conda';
+
+export function condaInstaller(packages: readonly string[]): Installer {
+  return {
+    activity: `installing ${packages.join(', ')} from conda-forge`,
+    lines: [
+      `LABEL raft-chaos.packages=${JSON.stringify(packages.join(' '))}`,
+      `COPY installed ${condaFolder}`,
+      `ENV PATH=${condaFolder}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
+    ],
+    install: (folder) => {
+      const location = ['--prefix', join(folder, 'installed'), '--relocate-prefix', condaFolder];
+      return runTool(micromamba, ['create', '--yes', '--quiet', ...location, '--channel', 'conda-forge', ...packages]);
+    },
+  };
+}
+
+/** `target` is `PACKAGE@VERSION`. */
+export function goInstaller(target: string): Installer {
+  return {
+    activity: `compiling ${target}, which may take minutes`,
+    lines: [`LABEL raft-chaos.packages=${JSON.stringify(target)}`, 'COPY installed /usr/local/bin'],
+    install: async (folder) => {
+      // `go install` refuses modules with `replace` directives, such as etcd. Those of a dependency
+      // are ignored, so an empty module depends on the package.
+      const options = { cwd: folder, env: { ...process.env, GOOS: 'linux', CGO_ENABLED: '0', GOWORK: 'off' } };
+      await mkdir(join(folder, 'installed'));
+      await runTool(go, ['mod', 'init', 'image'], options);
+      await runTool(go, ['get', target], options);
+      await runTool(go, ['build', '-o', 'installed', target.replace(/@.*/, '')], options);
+    },
+  };
+}
+
+async function runTool({ command, url, remedy }: Tool, args: readonly string[], options: ExecFileOptions = {}) {
+  try {
+    await promisify(execFile)(command, args, { ...options, maxBuffer: 2 ** 26 });
+  } catch (cause) {
+    const { code, stderr = '', stdout = '' } = cause as { code?: unknown; stderr?: string; stdout?: string };
+    if (code === 'ENOENT') {
+      throw new ChaosError('no-installer', `the image needs ${command}, which is not installed`, {
+        remedy: `Install it (${url}), or use an image that contains the program.`,
+        cause,
+      });
+    }
+    const outputTail = `${stdout}${stderr}`.trim().split(/\s*\n/).slice(-8).join('; ');
+    throw new ChaosError('image-build-failed', `${command} ${args.join(' ')}: ${outputTail}`, { remedy, cause });
+  }
+}
