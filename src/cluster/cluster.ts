@@ -30,6 +30,7 @@ import {
   type WriteDelay,
 } from '../system/definition.ts';
 import type { FlippedBit, TriggerStep } from '../system/observer.ts';
+import type { Maintenance } from './maintenance.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
 export interface Link {
@@ -439,6 +440,8 @@ export interface Cluster {
   readonly addresses: AddressFaults | null;
   readonly pods: PodFaults | null;
   readonly databases: DatabaseFaults | null;
+  /** Null for Compose services and Kubernetes pods. */
+  readonly maintenance: Maintenance | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
 

@@ -146,6 +146,10 @@ export const recovery = v.object({
    * have caught up.
    */
   redirecting: v.optional(strings),
+  /** The nodes whose files a fault has damaged for good. They need not respond. */
+  damaged: v.optional(strings),
+  /** The node whose replacement could not be finished, and why. */
+  unreplaced: v.optional(v.object({ node: v.string(), reason: v.string() })),
   /** Each node's state when the wait ended, or null for no response. Absent if all recovered. */
   states: v.optional(v.record(v.string(), asReported<ReportedState | null>())),
   /** The time until all nodes were voters. Null if they never were, and absent if not checked. */

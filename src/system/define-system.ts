@@ -63,12 +63,26 @@ function* systemConflicts(definition: unknown): Iterable<string> {
   if (existingNodes !== null && upgradeTo !== undefined) {
     yield `upgradeTo: ${existingNodes} cannot be upgraded`;
   }
+  yield* replacementConflicts(definition, existingNodes);
 
   if (isRecord(dependencies)) {
     for (const [name, dependency] of Object.entries(dependencies)) {
       yield* dependencyConflicts(name, recordOf(dependency));
     }
     yield* workerConflicts(dependencies, existingNodes);
+  }
+}
+
+function* replacementConflicts({ actions, observer }: Fields, existingNodes: string | null): Iterable<string> {
+  const { removeMember, addMember } = recordOf(actions);
+  if (removeMember === undefined && addMember !== undefined) {
+    yield 'actions.addMember needs actions.removeMember';
+  }
+  if (removeMember !== undefined && existingNodes !== null) {
+    yield `actions.removeMember: ${existingNodes} cannot be wiped`;
+  }
+  if (removeMember !== undefined && observer !== undefined) {
+    yield 'actions.removeMember: the rules of an observer would blame a wiped node for what it has lost';
   }
 }
 

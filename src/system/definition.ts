@@ -566,6 +566,11 @@ export interface NodeDescriptor {
    * one that another node had before.
    */
   readonly address?: string;
+  /**
+   * True in `command`, `environment` and `files` once the node has been wiped (see `removeMember`).
+   * It must then join the running cluster, and not found a new one.
+   */
+  readonly joins?: boolean;
 }
 
 export interface ClusterInfo<Options extends string = string> {
@@ -750,6 +755,19 @@ export interface ClusterChanges<Options extends string = string> {
     members: { readonly voters: readonly NodeDescriptor[]; readonly learners: readonly NodeDescriptor[] },
     cluster: ClusterInfo<Options>,
   ) => Promise<unknown>;
+  /**
+   * Removes `member` through `node`, which is the leader if `status` shows one. With this action,
+   * `membership` replaces nodes: it removes one, wipes its disk, calls `addMember`, and starts it
+   * with `joins`. The member may be running or down. Each call has 3 seconds, and calls are
+   * repeated, so it must also resolve if the member is gone already. It must not resolve before
+   * the removal is committed.
+   */
+  readonly removeMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
+  /**
+   * Adds a wiped `member`, which starts afterwards. It is repeated like `removeMember`, so it must
+   * also resolve if an earlier call has added it. Omit it if new nodes join by themselves.
+   */
+  readonly addMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
   readonly transferLeadership?: (
     leader: TestedNode,
     to: NodeDescriptor,

@@ -41,6 +41,12 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return { ...failedCatchUp(lag), stats: statsOf(value) };
   }
 
+  // The module's actions, or its command for a node that joins, may be at fault.
+  if (value.unreplaced !== undefined) {
+    const reason = `${value.unreplaced.node} could not be replaced: ${value.unreplaced.reason}`;
+    return { valid: 'unknown', reason, anomalies: [], stats: statsOf(value) };
+  }
+
   // A node that declines every operation may be right to do so (as with "sold out"), or may be
   // stuck. The history cannot tell which.
   if (declining.length > 0) {
@@ -86,8 +92,21 @@ function describeStuck(nodes: readonly string[]): string {
   return `${formatList(nodes.toSorted())} responded, but did not catch up`;
 }
 
-function silentNodes({ answeredAfterMs }: RecoveryValue): string[] {
-  return Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null);
+function silentNodes({ answeredAfterMs, damaged = [], unreplaced, silent }: RecoveryValue): string[] {
+  const isExcused = (node: string) => damaged.includes(node) || (node === unreplaced?.node && silent?.[node]?.exited);
+  return Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null && !isExcused(node));
+}
+
+/** Describes each node that has stopped working after damage to its files, as it may. */
+export function damageWarnings(history: readonly Operation[]): readonly string[] {
+  const { damaged = [], silent = {} } = lastEvent(history, 'recovery')?.value ?? {};
+  return Object.entries(silent)
+    .filter(([node]) => damaged.includes(node))
+    .map(([node, { exited, output, error }]) =>
+      exited
+        ? `${node} refuses to start on its damaged files: ${lastOutputLine(output) ?? 'it printed nothing'}`
+        : `${node} serves no clients after damage to its files: ${error}`,
+    );
 }
 
 function statsOf({ answeredAfterMs, membersAfterMs }: RecoveryValue) {
@@ -104,7 +123,8 @@ function successfulRecovery(
   const restartIndex = finalRestartIndex(history);
   if (restartIndex < 0) {
     const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
-    const reason = `every node responded within ${slowestMs} ms of the last heal${caveat}`;
+    const subject = damageWarnings(history).length === 0 ? 'node' : 'undamaged node';
+    const reason = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}`;
     return { valid: true, reason, anomalies: [], stats: statsOf(value) };
   }
 

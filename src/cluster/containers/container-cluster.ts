@@ -107,6 +107,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   abstract readonly disks: Cluster['disks'];
   abstract readonly clocks: Cluster['clocks'];
   abstract readonly pods: Cluster['pods'];
+  abstract readonly maintenance: Cluster['maintenance'];
   abstract readonly detach: Cluster['detach'];
   abstract readonly skippedFaults: readonly string[];
   protected readonly options: ClusterOptions & Required<ContainerOptions>;

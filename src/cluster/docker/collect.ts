@@ -9,7 +9,7 @@ import { engineMessage, nullIfNotFound } from './engine.ts';
 
 /**
  * Copies a node's output and files to `directory`, even if the node is dead. `containers` lists its
- * containers, oldest first. Each upgrade adds one.
+ * containers, oldest first. Each upgrade or wipe adds one.
  */
 export async function collectNode(
   containers: readonly Docker.Container[],
@@ -72,7 +72,7 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
 
   // Subtract a second, because the engine records the start time only after the program is already
   // running.
-  const startS = Date.parse(State.StartedAt) / 1000 - 1;
+  const startS = Math.max(0, Date.parse(State.StartedAt) / 1000 - 1);
   const match = pattern && lastMatch(await readText({ tail: tailLines.search, since: startS }), pattern);
   if (match) {
     return match;

@@ -49,6 +49,8 @@ export interface DockerPod extends Pod {
    * name and ID.
    */
   readonly upgrade: () => Promise<string>;
+  /** Replaces the node's container with an empty one. Absent if the harness did not create it. */
+  readonly wipe?: () => Promise<void>;
   readonly process: NodeProcess;
 }
 
@@ -64,6 +66,7 @@ interface PodsRequest {
   /** The subnet to use. Null to find a free one. */
   readonly subnet: string | null;
   readonly watch: NodeWatch;
+  readonly isHeldDown: (node: string) => boolean;
   readonly intercepted: InterceptedSyscalls;
   /** Called before each step. Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
@@ -123,33 +126,38 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   throwIfStopped();
   const { id: agentId, link } = await startPodAgent(context, planned, program.port);
 
-  const nodeOptions = {
+  // An upgrade changes the image, and a wipe the descriptor. Each outlasts the other.
+  const { images } = request;
+  let image = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
+  let descriptor = planned;
+  const nodeOptions = async (suffix: string): Promise<NodeOptions> => ({
     intercepted: request.intercepted,
     node,
     labels,
     agentId,
-    ...trustingStubs(plannedContainer(program, planned, plan), system),
+    ...trustingStubs(plannedContainer(program, descriptor, plan), system),
     intervalMs: program.intervalMs,
-  };
-  const { images } = request;
-  const settings = await containerSettings(plan, planned, imageOf(program, plan.options), builtImageOf(images, node));
-  throwIfStopped();
-  const container = await startNodeContainer(engine, {
-    ...nodeOptions,
-    containerName: resourceName(runId, node),
-    settings,
+    containerName: resourceName(runId, `${node}${suffix}`),
+    settings: await containerSettings(plan, descriptor, image.source, image.built),
   });
+  const firstOptions = await nodeOptions('');
+  throwIfStopped();
+  const container = await startNodeContainer(engine, firstOptions);
   const lifecycle = request.watch.lifecycle(node);
-  const process = new NodeProcess({ node, control: agentControl(link, address, program.port), container, lifecycle });
+  const control = agentControl(link, address, program.port);
+  const process = new NodeProcess({ node, control, container, lifecycle, isHeldDown: () => request.isHeldDown(node) });
 
-  // An upgrade keeps the agent, and copies the node's data into a container of the new image.
+  // Both keep the agent. An upgrade also copies the node's data into the new container.
+  let replacements = 0;
+  const wipe = async (): Promise<void> => {
+    descriptor = { ...planned, joins: true };
+    await process.replace(async () => createNodeContainer(engine, await nodeOptions(`-wipe-${++replacements}`)));
+  };
   const upgrade = async (): Promise<string> => {
-    const source = upgradeImageOf(system, plan.options) ?? imageOf(system, plan.options);
-    const upgradeSettings = await containerSettings(plan, planned, source, images.upgrade);
-    const containerName = resourceName(runId, `${node}-upgrade-${lifecycle.startCount}`);
+    image = { source: upgradeImageOf(system, plan.options) ?? imageOf(system, plan.options), built: images.upgrade };
     const upgraded = await process.replace(async (previous) => {
-      const data = await getDataArchive(previous);
-      return startNodeContainer(engine, { ...nodeOptions, containerName, settings: upgradeSettings, data });
+      const options = await nodeOptions(`-upgrade-${++replacements}`);
+      return createNodeContainer(engine, { ...options, data: await getDataArchive(previous) });
     });
     const { Config, Image } = await upgraded.inspect();
     const shortId = Image.slice(0, 'sha256:'.length + 12);
@@ -163,6 +171,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
     addresses: { [network.id]: address },
     link,
     upgrade,
+    wipe,
     lifecycle,
     process,
     state: await link.request('state', {}),
@@ -333,7 +342,15 @@ interface NodeOptions extends PlannedContainer {
  * Creates and starts the node's container. Resolves once the container is running, without waiting
  * for the node to respond.
  */
-export async function startNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
+export async function startNodeContainer(engine: Engine, options: NodeOptions): Promise<Docker.Container> {
+  const container = await createNodeContainer(engine, options);
+  await container.start().catch((thrown: unknown) => {
+    throw nodeStartError(options.node, thrown);
+  });
+  return container;
+}
+
+async function createNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
   const { node, agentId, files, settings } = options;
   const { host, archives } = settings;
   try {
@@ -367,12 +384,14 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
     if (options.data != null) {
       await container.putArchive(options.data, { path: '/' });
     }
-
-    await container.start();
     return container;
   } catch (thrown) {
-    throw startError(`the container of ${node}`, thrown, 'Check `image`, `command` and `files` of the system.');
+    throw nodeStartError(node, thrown);
   }
+}
+
+function nodeStartError(node: string, cause: unknown): ChaosError {
+  return startError(`the container of ${node}`, cause, 'Check `image`, `command` and `files` of the system.');
 }
 
 /** Sets the container's command, wrapped in a cron job's loop and in the launcher where needed. */

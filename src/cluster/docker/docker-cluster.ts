@@ -15,12 +15,14 @@ import type { AgentLink } from '../containers/agent-link.ts';
 import { ContainerCluster, type ContainerOptions, type NameOfAddress } from '../containers/container-cluster.ts';
 import type { NodeExit } from '../containers/lifecycle.ts';
 import type { ExitHandling } from '../containers/pod-set.ts';
+import type { Maintenance } from '../maintenance.ts';
 import { removeCluster } from './cleanup/removal.ts';
 import { attachPods } from './compose/attach-pods.ts';
 import { describeReplicaLimit, requireLauncher } from './compose/compose-override.ts';
 import { findServices, restoreServices, type ServiceContainer } from './compose/compose-project.ts';
 import { containerNames } from './container-names.ts';
 import { createPods, type DockerPod } from './create-pods.ts';
+import { readDataFiles } from './data-files.ts';
 import { clusterLabels, connectEngine, type Engine, labelNames } from './engine.ts';
 import { AgentClockFaults } from './faults/clock-faults.ts';
 import { AgentDiskFaults } from './faults/disk-faults.ts';
@@ -51,6 +53,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   readonly disks: AgentDiskFaults | null;
   readonly clocks: AgentClockFaults | null;
   readonly pods = null;
+  readonly maintenance: Maintenance | null;
   readonly detach: Cluster['detach'];
   #connectedEngine: Engine | null = null;
   #watch: NodeWatch | null = null;
@@ -63,6 +66,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     this.disks = diskFaultsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
     this.clocks = clockFaultsEnabled ? new AgentClockFaults((node) => this.getPod(node)) : null;
+    this.maintenance = isComposeProject(system.image) ? null : this.#createMaintenance();
     // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes,
     // whose containers keep running anyway.
     this.detach = isComposeProject(system.image) ? null : () => this.#detach();
@@ -75,6 +79,15 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       return ['freezer'];
     }
     return this.#connectedEngine?.hasFreezer === false ? ['signal'] : ['freezer', 'signal'];
+  }
+
+  #createMaintenance(): Maintenance {
+    return {
+      heldDown: new Set(),
+      mayExit: new Set(),
+      wipe: async (node) => present(this.getPod(node).wipe, 'the harness has created the node')(),
+      readFiles: async (node, pattern) => readDataFiles(this.getPod(node).process.container, pattern),
+    };
   }
 
   #powerFaults(disks: AgentDiskFaults): PowerFaults {
@@ -175,6 +188,10 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   }
 
   protected async exitHandling(node: string): Promise<ExitHandling> {
+    if (this.maintenance?.mayExit.has(node)) {
+      return 'ignore';
+    }
+
     // An agent's exit kills its node, which is then no crash. In containers that the harness did
     // not create, the agent always exits with the node, so a missing agent does not rule out a
     // crash there.
@@ -211,6 +228,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       buildPlan: (plannedNodes) => this.updatePlan(plannedNodes),
       images,
       watch: this.#watch,
+      isHeldDown: (node) => this.maintenance?.heldDown.has(node) === true,
       intercepted: { disks: this.disks !== null, clocks: this.clocks !== null },
       throwIfStopped: () => this.podSet.throwIfStopped(),
       subnet: this.options.environment['RAFT_CHAOS_SUBNET'] || null,

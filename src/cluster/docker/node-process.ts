@@ -54,15 +54,18 @@ export interface NodeProcessOptions {
   /** The node's own container, not its agent's. */
   readonly container: Docker.Container;
   readonly lifecycle: Lifecycle;
+  /** While this holds, the node is not started. */
+  readonly isHeldDown?: () => boolean;
 }
 
 /** Pauses, kills and starts a node's process. Operations run in call order. */
 export class NodeProcess implements PodProcess {
   readonly #node: string;
   readonly #control: ProcessControl;
-  /** The node's containers, oldest first. Each upgrade adds one. */
+  /** The node's containers, oldest first. Each upgrade or wipe adds one. */
   readonly #containers: Docker.Container[];
   readonly #lifecycle: Lifecycle;
+  readonly #isHeldDown: NodeProcessOptions['isHeldDown'];
   readonly #enqueue = serialQueue();
   /** How the process is currently paused: by the freezer, SIGSTOP, or both. */
   readonly #paused = new Set<PauseMethod>();
@@ -77,6 +80,7 @@ export class NodeProcess implements PodProcess {
     this.#control = options.control;
     this.#containers = [options.container];
     this.#lifecycle = options.lifecycle;
+    this.#isHeldDown = options.isHeldDown;
   }
 
   pause(method: PauseMethod): Promise<void> {
@@ -156,21 +160,15 @@ export class NodeProcess implements PodProcess {
   }
 
   /**
-   * Kills the node and replaces its container with one created and started by `start`. The old
-   * container is kept.
+   * Kills the node, and restarts it in the container that `create` returns. The old one is kept.
    */
-  replace(start: (previous: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
+  replace(create: (previous: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
     return this.#enqueue(async () => {
       await this.#kill();
       await this.#lifecycle.exitClassified;
-      await this.#powerOn();
-
-      const { startCount } = this.#lifecycle;
-      const next = await start(this.container);
-      this.#shouldStayDown = false;
+      const next = await create(this.container);
       this.#containers.push(next);
-      this.#paused.clear();
-      await this.#waitForStartAfter(startCount);
+      await this.#restart();
       return next;
     });
   }
@@ -252,6 +250,9 @@ export class NodeProcess implements PodProcess {
   }
 
   async #restart(): Promise<void> {
+    if (this.#isHeldDown?.()) {
+      return;
+    }
     this.#shouldStayDown = false;
     if (this.#lifecycle.alive) {
       if ((await this.#control.inspect()).process !== null) {

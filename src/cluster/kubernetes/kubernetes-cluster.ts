@@ -53,6 +53,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly disks = null;
   readonly clocks = null;
   readonly detach = null;
+  readonly maintenance = null;
   readonly skippedFaults = [];
   readonly pods: PodFaults | null;
   readonly #target: string;

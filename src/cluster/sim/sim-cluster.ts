@@ -56,6 +56,7 @@ import { collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
 import { LateWrites } from './late-writes.ts';
 import { LinkFaults } from './link-faults.ts';
+import { createMaintenance } from './maintenance.ts';
 import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
 
 const clientHost = 'clients';
@@ -132,6 +133,7 @@ export class SimCluster implements Cluster {
     heal: async (fault, stub) => this.#httpErrorsOf(stub).heal(fault),
   };
   readonly pods = null;
+  readonly maintenance = createMaintenance((name) => this.#node(name));
   readonly machine = null;
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
@@ -216,7 +218,7 @@ export class SimCluster implements Cluster {
 
   get plan(): ClusterInfo {
     const planNode = (name: string) => {
-      const node = { name, host: this.#hostOf(name) };
+      const node = { name, host: this.#hostOf(name), ...(this.#nodes.get(name)?.joins && { joins: true }) };
       return this.system.program === undefined ? node : { ...node, address: this.#addressOf(name) };
     };
     const { nodes, seed, systemOptions = {} } = this.#options;
@@ -694,6 +696,7 @@ export class SimCluster implements Cluster {
       nextWriteDelay: (points) => this.databases.nextDelay(name, points),
       clock: this.clock,
       isSupervised: isSupervised(system, name),
+      maintenance: this.maintenance,
     };
 
     const observers: Observers = {

@@ -16,6 +16,7 @@ import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../syste
 import type { Obstacles } from '../../system/obstacles.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
+import type { Maintenance } from '../maintenance.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
 
@@ -38,6 +39,7 @@ export interface SimulatedProgram {
   readonly clock: Clock;
   /** Whether a supervisor restarts the program when it fails. */
   readonly isSupervised: boolean;
+  readonly maintenance?: Maintenance;
 }
 
 /** What a node reports to its cluster. */
@@ -70,6 +72,8 @@ export class SimNode {
   /** How the node's last process ended, for example `power off`. */
   exitReason = 'not started';
   startCount = 0;
+  /** Whether the node's disk has ever been wiped. */
+  joins = false;
   /** Whether a cron job is waiting for its next start. */
   isIdle = false;
   /** Whether a cron job has ever run to completion. */
@@ -160,6 +164,9 @@ export class SimNode {
    * through `onCrash`, and rejects unless a supervisor gets the program up.
    */
   async start(): Promise<void> {
+    if (this.#program.maintenance?.heldDown.has(this.name)) {
+      return;
+    }
     const ports = this.host.start((error) => {
       this.#print(`uncaught ${error}`);
       this.exitWithError(error instanceof Error ? error : new Error(String(error)));
@@ -361,6 +368,9 @@ export class SimNode {
     const isExpected = isShuttingDown || this.#isCausedByDiskFault(error);
     const { exitCode = 1 } = error as { readonly exitCode?: number };
     this.stop(`exited with ${exitCode}`);
+    if (this.#program.maintenance?.mayExit.has(this.name)) {
+      return;
+    }
 
     const { intervalMs } = this.#program.system;
     if (intervalMs !== undefined && exitCode === 0 && !isShuttingDown) {

@@ -22,7 +22,7 @@ import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
-import { checkRecovery, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
+import { checkRecovery, damageWarnings, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
@@ -177,6 +177,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...twoLeaders,
     ...uncheckedRules(history),
     ...restartWarnings(history),
+    ...damageWarnings(history),
     ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
     ...coverage,
     ...skippedFeatures(history),

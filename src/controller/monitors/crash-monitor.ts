@@ -72,6 +72,9 @@ export class CrashMonitor {
     let seenStartMs = 0;
 
     return async () => {
+      if (this.#cluster.maintenance?.mayExit.has(node)) {
+        return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
+      }
       const last = this.#lastCrashes.get(node);
       if (last === undefined) {
         return 'stable';

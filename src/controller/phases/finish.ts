@@ -5,6 +5,7 @@ import { cancellableSleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { finishReplacement } from '../../nemesis/faults/replacement.ts';
 import { finishWorkload } from '../../workload/final-reads.ts';
 import type { WorkloadRun } from '../../workload/workload.ts';
 import type { Run } from '../run-state.ts';
@@ -83,7 +84,7 @@ export async function restartAndReadAgain(run: Run): Promise<void> {
   }
 }
 
-function awaitNodes({
+async function awaitNodes({
   cluster,
   workload,
   perform,
@@ -92,10 +93,14 @@ function awaitNodes({
   machine,
   crashes,
 }: Run): Promise<readonly string[]> {
+  const createDeadline = () => crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs));
+  // This is the last step of healing, so the time for the recovery begins after it.
+  const unreplaced = await finishReplacement(cluster, createDeadline());
   return awaitRecovery(cluster, workload, perform, record, {
     timeoutMs: options.recoveryTimeoutMs,
-    deadline: crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs)),
-    restoresMembership: cluster.system.actions?.changeMembers !== undefined,
+    deadline: createDeadline(),
+    unreplaced,
+    restoresMembership: cluster.system.actions?.changeMembers !== undefined && unreplaced === undefined,
     crashes,
   });
 }

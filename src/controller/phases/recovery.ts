@@ -29,6 +29,7 @@ export interface RecoveryOptions {
    */
   readonly restoresMembership: boolean;
   readonly crashes: CrashMonitor;
+  readonly unreplaced?: RecoveryValue['unreplaced'];
 }
 
 /**
@@ -47,7 +48,7 @@ export async function awaitRecovery(
   record: RecordOperation,
   options: RecoveryOptions,
 ): Promise<readonly string[]> {
-  const { timeoutMs } = options;
+  const { timeoutMs, unreplaced } = options;
   const nodes = servingNodes(cluster);
   const probes = new RecoveryProbes(cluster, workload, perform, options);
   beginEvent(record, 'recovery', { timeoutMs });
@@ -81,6 +82,8 @@ export async function awaitRecovery(
     redirecting: unlessEmpty(probes.redirecting.sort()),
     states: recovered || cluster.system.status === undefined ? undefined : await fetchNodeStates(cluster),
     membersAfterMs,
+    damaged: unlessEmpty(nodes.filter((node) => cluster.maintenance?.mayExit.has(node) && node !== unreplaced?.node)),
+    unreplaced,
   });
   return nodes.filter((node) => answeredAfterMs[node] !== null && !crashLooping.includes(node));
 }

@@ -8,6 +8,7 @@ import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNeme
 import { upgradeImageOf } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { fitsPlatform } from '../spec/kubernetes.ts';
+import { damagesFiles } from '../spec/validate-data-faults.ts';
 import { machineCountOf, type ScenarioContext, type SystemConfig } from './scenario.ts';
 
 /** The nemeses that a system is expected to survive if its definition lists none. */
@@ -22,7 +23,16 @@ export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] 
     const claims = claimed.filter((claim) => claim.name === spec.name && isSchedulable(claim));
     return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
   });
-  return (named ?? claimed).filter((spec) => fitsCluster(context, spec));
+  const fitting = (named ?? claimed).filter((spec) => fitsCluster(context, spec));
+  // A swarm would otherwise draw shapes that need `changeMembers`.
+  return fitting.map((spec) =>
+    mode === 'swarm' && onlyReplaces(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
+  );
+}
+
+function onlyReplaces({ system: { actions } }: SystemConfig, { name, options }: NemesisSpec): boolean {
+  const canReplace = name === 'membership' && actions?.removeMember !== undefined;
+  return canReplace && (actions.changeMembers === undefined || options['shape'] === 'wipe');
 }
 
 /** A system may list `upgrade`, and have no newer version for some of its options. */
@@ -38,6 +48,9 @@ export function allows(context: ScenarioContext, nemesis: string): boolean {
 
 /** Whether the cluster's platform and size make a fault possible. */
 export function fitsCluster(config: SystemConfig, spec: NemesisSpec): boolean {
+  if (config.nodeCount < 3 && (onlyReplaces(config, spec) || damagesFiles(spec))) {
+    return false;
+  }
   return fitsPlatform(spec, config.onKubernetes) && fitsClusterSize(spec, machineCountOf(config));
 }
 

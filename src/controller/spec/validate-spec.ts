@@ -14,6 +14,7 @@ import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
 import { machinesOf, type RunSpec } from './run-spec.ts';
+import { damagesFiles, validateDataFault } from './validate-data-faults.ts';
 
 /**
  * Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing
@@ -83,14 +84,14 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
       throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
     }
     requireFields(spec, system, kind);
+    validateDataFault(nemesis, spec, system);
   }
 }
 
 /** Throws a UsageError if a real cluster is given an option that only the simulator can honor. */
 function requireSimulator({ name, options }: NemesisSpec, { backend }: RunSpec, system: SystemDefinition): void {
-  const option = formatPairs(options).find(
-    (pair) => pair === 'every=dense' || ['power:call=tear', 'disk:fault=rollback'].includes(`${name}:${pair}`),
-  );
+  const simulated = damagesFiles({ name, options }) ? [] : ['power:call=tear', 'disk:fault=rollback'];
+  const option = formatPairs(options).find((pair) => pair === 'every=dense' || simulated.includes(`${name}:${pair}`));
   if (option !== undefined && backend !== 'sim') {
     const remedy = `Omit ${option}.${suggestBackend('sim', system)}`;
     throw new UsageError('wrong-backend', `--nemesis ${name}:${option} requires --backend sim`, { remedy });
@@ -98,7 +99,8 @@ function requireSimulator({ name, options }: NemesisSpec, { backend }: RunSpec, 
 }
 
 function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpec): void {
-  if (name === 'disk' && options['fault'] === 'rollback' && (nemeses.length > 1 || !('at' in options))) {
+  const isWholeDisk = name === 'disk' && !('files' in options);
+  if (isWholeDisk && options['fault'] === 'rollback' && (nemeses.length > 1 || !('at' in options))) {
     const message =
       '--nemesis disk:fault=rollback must be the only fault of its run, or a correct system may lose data';
     throw usageError(message, 'Give it a time with at=, and omit other nemeses.');

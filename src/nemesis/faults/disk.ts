@@ -11,6 +11,7 @@ import type { NewOperation } from '../../history/operation.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { createFileDamage, damageChooser, damageTypes } from './file-damage.ts';
 import { createRollback, followersOf } from './rollback.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
@@ -22,13 +23,17 @@ const maxOutputChars = 200;
 /** The nemesis that makes disks slow, full or faulty, or flips a bit in previously written data. */
 export const disk: NemesisKind = {
   name: 'disk',
-  summary: 'makes the disks of some nodes slow, full or faulty, or flips a bit in their logs while they are down',
+  summary: 'makes the disks of some nodes slow, full or faulty, or damages their files while they are down',
   options: {
     ...targetOption,
     fault: `one of ${allFaultTypes.join(', ')} (default: each except rollback, in random order)`,
+    files: `does lasting damage to a minority's files that match, such as *.wal+snap/db; fault= is then one of ${damageTypes.join(', ')}`,
     delay: 'mean latency that a slow disk adds to each sync, exponentially distributed (200ms)',
   },
   create: (options, context) => {
+    if (options.has('files')) {
+      return damageChooser(options, context);
+    }
     const { random } = context;
     const cycle = new ShuffledCycle(allowedChoices(options, 'fault', allFaultTypes, faultTypes), random);
     if (
@@ -55,8 +60,13 @@ export const disk: NemesisKind = {
   // The rules for a program's own traces would blame it for what a rollback takes.
   isInjectable: ({ disks, system }, options) =>
     disks !== null &&
-    (options.get('fault') !== 'rollback' || (disks.copy !== undefined && system.observer?.traceFile === undefined)),
+    (options.has('files') ||
+      options.get('fault') !== 'rollback' ||
+      (disks.copy !== undefined && system.observer?.traceFile === undefined)),
   createFault: (target, cluster) => {
+    if ('files' in target) {
+      return createFileDamage(target, cluster);
+    }
     const fault = parseChoice(target['fault'], allFaultTypes, 'fault');
     const nodes = targetedNodes(target, cluster);
     if (fault === 'rollback') {

@@ -1,6 +1,7 @@
 // Membership faults. A fault takes the cluster through a list of stages, each of which names the
 // voters and learners. The fault's shape decides which stages there are: see membership-shapes.ts.
 // The evidence is which nodes confirm a stage, by reporting that it is committed.
+// The shape `wipe` has no stages: see replacement.ts.
 
 import { nowMs } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
@@ -15,7 +16,15 @@ import {
 } from '../../cluster/membership.ts';
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
-import { isNodeList, leavesQuorum, NodeTargets, nodesOption, type Target, unknownNodesError } from '../targets.ts';
+import {
+  isNodeList,
+  leavesQuorum,
+  NodeTargets,
+  nodesOption,
+  type Target,
+  targetedNodes,
+  unknownNodesError,
+} from '../targets.ts';
 import {
   allMembershipShapes,
   describeMembership,
@@ -24,8 +33,10 @@ import {
   nonVoters,
 } from './membership-shapes.ts';
 import { cutLinks, split } from './partition-shapes.ts';
+import { createReplacement } from './replacement.ts';
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
+const allShapes = ['wipe', ...allMembershipShapes] as const;
 
 /**
  * The timeout for each membership change, in milliseconds. The request is retried while there is no
@@ -55,15 +66,20 @@ export const membership: NemesisKind = {
   options: {
     target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,
     ...nodesOption,
-    shape: `one of ${allMembershipShapes.join(', ')} (default: each except the last two, in random order)`,
+    shape: `one of ${allShapes.join(', ')} (default: each that the system's actions allow, except the last two, in random order)`,
   },
   create: (options, context) => {
     const { random } = context;
-    const shapes = new ShuffledCycle(allowedChoices(options, 'shape', allMembershipShapes, membershipShapes), random);
+    const named = allowedChoices(options, 'shape', allShapes, []);
     const chooser = new NodeTargets(options, 'membership', context, targets);
+    let shapes: ShuffledCycle<(typeof allShapes)[number]> | undefined;
     return async (cluster, first) => {
+      shapes ??= new ShuffledCycle(named.length > 0 ? named : defaultShapes(cluster), random);
       const shape = shapes.next();
       const { target, nodes, ...note } = await chooser.choose(cluster, first);
+      if (shape === 'wipe') {
+        return { shape, nodes: nodes.slice(0, 1), isRunning: random.fraction() < 0.5, ...note };
+      }
       const all = servingNodes(cluster);
       // At least one voter must remain.
       const excluded = nodes.slice(0, all.length - 1);
@@ -72,13 +88,24 @@ export const membership: NemesisKind = {
   },
   needsMultipleNodes: true,
   wipesNodes: true,
-  missingField: ({ actions }) => (actions?.changeMembers ? null : 'actions.changeMembers'),
-  createFault: (target, cluster) => createFault(String(target['shape']), parseStages(target, cluster), cluster),
+  missingField: ({ actions }) =>
+    actions?.changeMembers || actions?.removeMember ? null : 'actions.changeMembers or actions.removeMember',
+  createFault: (target, cluster) =>
+    target['shape'] === 'wipe'
+      ? createReplacement(targetedNodes(target, cluster)[0]!, target['isRunning'] === true, cluster)
+      : createFault(String(target['shape']), parseStages(target, cluster), cluster),
   randomOptions: (random) => ({
     ...randomChoiceOption(random, 'target', targets),
     ...randomChoiceOption(random, 'shape', membershipShapes),
   }),
 };
+
+function defaultShapes(cluster: Cluster): readonly (typeof allShapes)[number][] {
+  const { changeMembers, removeMember } = cluster.system.actions ?? {};
+  const canWipe = removeMember !== undefined && servingNodes(cluster).length >= 3;
+  const shapes = changeMembers === undefined ? [] : membershipShapes;
+  return canWipe ? ['wipe', ...shapes] : shapes;
+}
 
 /** Which nodes report a stage as committed. */
 interface Confirmation {

@@ -72,7 +72,7 @@ export function rollingRestart(
  * Whether the node accepts clients, meets the system's own `ready` conditions, and follows a
  * leader.
  */
-async function isServing(cluster: Cluster, node: string): Promise<boolean> {
+export async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { plan, system } = cluster;
   const { ready = {} } = system;
   const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs);

@@ -99,7 +99,8 @@ async function startProgram(
   machine: SimulatedMachine,
 ): Promise<void> {
   const { node: name, cluster, incarnation } = machine;
-  const node = { name, host: name };
+  const joins = cluster.nodes.some((each) => each.name === name && each.joins);
+  const node = { name, host: name, ...(joins && { joins }) };
   const environment = programEnvironment(system, node, cluster);
   validateEnvironment(machine, environment);
   provideFiles(machine, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));

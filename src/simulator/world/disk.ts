@@ -77,6 +77,10 @@ export interface MemoryDisk {
   names(directory: string): readonly string[];
   /** Copies all files as a process sees them. Returns a function that durably puts them back. */
   copy(): () => void;
+  /** Durably removes all files. */
+  wipe(): void;
+  /** Durably replaces the content of a file, if it exists. */
+  overwrite(path: string, bytes: Uint8Array): void;
   counters(): DiskCounters;
   /** Whether the error was caused by a fault injected into this disk. */
   isInjectedError(error: Error): boolean;
@@ -155,6 +159,13 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     copy: () => {
       const image = root.toImage();
       return () => root.restore(image);
+    },
+    wipe: () => store.clear(),
+    overwrite: (path, bytes) => {
+      const file = fileAt(root, path);
+      file?.applyChange({ kind: 'truncate', length: 0 });
+      file?.applyChange({ kind: 'write', position: 0, bytes });
+      file?.markSynced(file.changeCount);
     },
     counters: () => ({ ...scheduler.counters, ...damage, refused: { ...scheduler.errorCounts } }),
     isWaitingForSlowCall: () => scheduler.isWaitingForSlowCall(),

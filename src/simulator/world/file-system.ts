@@ -39,6 +39,12 @@ export class FileStore {
     this.root = root;
   }
 
+  /** Durably removes everything, including the files that were provided. */
+  clear(): void {
+    this.root.restore({ kind: 'directory', list: () => [] });
+    this.#preloadedPaths.clear();
+  }
+
   statusOf(inode: Inode): FileStatus {
     const status = this.#storedStatus(inode);
     if (inode instanceof StoredFile) {

@@ -1,0 +1,63 @@
+// Refuses the faults that take data from nodes wherever even a correct system could fail them.
+
+import { UsageError } from '../../base/errors.ts';
+import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
+import { existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
+import type { RunSpec } from './run-spec.ts';
+
+export function damagesFiles({ name, options }: NemesisSpec): boolean {
+  return name === 'disk' && 'files' in options;
+}
+
+/** Throws a UsageError if the nemesis damages files or changes members, and does not fit the run. */
+export function validateDataFault(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {
+  const [problem] = problemsOf(nemesis, spec, system);
+  if (problem !== undefined) {
+    throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(nemesis)} ${problem}`, {
+      remedy: 'Change that, or choose other faults with --nemesis.',
+    });
+  }
+}
+
+function problemsOf(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): Iterable<string> {
+  if (nemesis.name === 'membership') {
+    return membershipProblems(nemesis, spec, system);
+  }
+  return damagesFiles(nemesis) ? damageProblems(nemesis, spec, system) : [];
+}
+
+function* membershipProblems({ options }: NemesisSpec, spec: RunSpec, { actions }: SystemDefinition) {
+  const { shape, target = 'one', nodes = '' } = options;
+  const needed = shape === 'wipe' ? 'removeMember' : 'changeMembers';
+  if (shape !== undefined && actions?.[needed] === undefined) {
+    yield `needs actions.${needed}`;
+  }
+  if (shape !== 'wipe' && actions?.changeMembers !== undefined) {
+    return;
+  }
+  if (spec.nodes.length < 3) {
+    yield 'needs at least three nodes to replace one';
+  }
+  if (nodes.includes('+') || !['one', 'leader'].includes(target)) {
+    yield 'can replace only one node at a time';
+  }
+}
+
+function* damageProblems({ options }: NemesisSpec, spec: RunSpec, system: SystemDefinition) {
+  const named = options['nodes']?.split('+');
+  if (2 * (named?.length ?? 1) >= spec.nodes.length || named?.some((node) => !spec.nodes.includes(node))) {
+    yield 'may damage only a minority of three or more nodes';
+  }
+  if (spec.nemeses.some((other) => damagesFiles(other) && other.options['nodes'] !== options['nodes'])) {
+    yield 'must have the same nodes= as the others with files=';
+  }
+  if (spec.nemeses.some(({ name }) => name === 'membership')) {
+    yield 'cannot run with membership, which could leave no majority of undamaged nodes';
+  }
+  if (system.observer !== undefined) {
+    yield "cannot run with the system's observer, whose rules would blame a node for what it has lost";
+  }
+  if (spec.backend === 'docker' && existingNodesOf(system) !== null) {
+    yield 'does lasting damage, so it needs containers that the run creates';
+  }
+}

@@ -1,0 +1,185 @@
+// The faults of `disk:files=PATTERN`: a node is killed, its files are damaged, and it is restarted.
+// It may refuse to work, but the cluster must not lose or invent data.
+//
+// The damage stays, because a system may notice it much later. So all faults of a run hit the same
+// minority, which never counts as healthy again. Only a node that has exited gets its files back,
+// if it has left them as they were, so that the next fault can try other damage.
+
+import { present } from '../../base/assert.ts';
+import { UsageError } from '../../base/errors.ts';
+import { sleep } from '../../base/ports/clock.ts';
+import { seededRandom } from '../../base/random.ts';
+import { lastOutputLine } from '../../checker/verdict.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import type { DataFile, Maintenance } from '../../cluster/maintenance.ts';
+import type { ChooseTarget, Fault, FaultTarget, NemesisContext, NemesisOptions } from '../nemesis.ts';
+import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
+import { leavesQuorum, parseNodesOption, targetedNodes } from '../targets.ts';
+
+export const damageTypes = ['bitflip', 'truncate', 'rollback'] as const;
+/** The age of the copy that a rollback puts back. */
+const copyAgeMs = 2000;
+
+export function damageChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
+  const { random } = context;
+  const files = options.get('files');
+  if (files === '' || options.has('target') || options.has('delay')) {
+    throw new UsageError('bad-nemesis', 'nemesis disk: files= takes a pattern, and neither target= nor delay=', {
+      remedy: 'Write it as in disk:files=*.wal. It hits one minority, which nodes= may name.',
+    });
+  }
+  const types = new ShuffledCycle(allowedChoices(options, 'fault', damageTypes), random);
+  const named = parseNodesOption(options, 'disk', context);
+
+  return async (cluster) => ({
+    fault: types.next(),
+    files,
+    nodes: named ?? minorityOf(cluster),
+    file: random.fraction(),
+    offset: random.fraction(),
+    bit: random.integer(0, 7),
+  });
+}
+
+/** The choice depends only on the run's seed, so that several nemeses agree. */
+function minorityOf(cluster: Cluster): readonly string[] {
+  const nodes = seededRandom(cluster.plan.seed).shuffle(servingNodes(cluster));
+  return nodes.slice(0, Math.floor((nodes.length - 1) / 2)).sort();
+}
+
+/** Compiles globs such as `*.wal+snap/db`, which match the last parts of a path. */
+export function pathPattern(globs: string): RegExp {
+  const escaped = globs.replace(/[^\w*+]/g, '\\$&');
+  return new RegExp(`(^|/)(${escaped.replaceAll('*', '[^/]*').replaceAll('+', '|')})$`);
+}
+
+interface Damage {
+  /** The file as it was before. */
+  readonly file: DataFile;
+  readonly content: Uint8Array;
+  readonly sentence: string;
+}
+
+export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
+  const type = parseChoice(target['fault'], damageTypes, 'fault');
+  const nodes = targetedNodes(target, cluster);
+  const globs = String(target['files']);
+  const maintenance = present(cluster.maintenance, 'the backend supports this fault');
+  const readFiles = (node: string) => maintenance.readFiles(node, pathPattern(globs));
+  const damages = new Map<string, readonly Damage[]>();
+
+  const damage = async (node: string): Promise<readonly string[]> => {
+    let copies: readonly DataFile[] = [];
+    if (type === 'rollback') {
+      // The node is running, so the copy may fail. The fault then has no effect.
+      copies = await readFiles(node).catch(() => []);
+      await sleep(cluster.clock, copyAgeMs * cluster.timeScale);
+    }
+
+    return whileDown(cluster, maintenance, node, async () => {
+      const files = await readFiles(node);
+      const changes = type === 'rollback' ? rollBack(files, copies) : damageOne(files, type, target);
+      if (changes.length === 0) {
+        return [`${node}: no file in /data matches ${globs} and has ${type === 'rollback' ? 'changed' : 'data'}`];
+      }
+      maintenance.mayExit.add(node);
+      damages.set(node, changes);
+      for (const { file, content } of changes) {
+        await file.write(content);
+      }
+      return changes.map(({ sentence }) => `${node}: ${sentence}`);
+    });
+  };
+
+  const repairIfDead = async ([node, changes]: [string, readonly Damage[]]): Promise<readonly string[]> => {
+    const { state, detail } = await cluster.observe(node);
+    const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
+    const reaction = `${node}: process ${detail}, last output: ${output}`;
+    if (state !== 'dead') {
+      return [reaction];
+    }
+    const repairs = await whileDown(cluster, maintenance, node, async () =>
+      repair(node, await readFiles(node), changes),
+    );
+    return [reaction, ...repairs];
+  };
+
+  return {
+    description: `${type} of ${globs} on ${nodes.join(' ')}`,
+    leavesQuorum: leavesQuorum(cluster, nodes),
+    hit: nodes,
+    inject: async () => {
+      const evidence = (await Promise.all(nodes.map(damage))).flat();
+      return { evidence, effective: damages.size > 0, observed: { damaged: [...damages.keys()] } };
+    },
+    heal: async () => {
+      const evidence = (await Promise.all([...damages].map(repairIfDead))).flat();
+      return { evidence, effective: false, stillActive: damages.size > 0 || undefined, observed: {} };
+    },
+  };
+}
+
+/** Kills a node, does the work, and restarts it. Resolves to the evidence. */
+async function whileDown(
+  cluster: Cluster,
+  { heldDown }: Maintenance,
+  node: string,
+  work: () => Promise<readonly string[]>,
+): Promise<readonly string[]> {
+  if (heldDown.has(node)) {
+    return [`${node}: spared, as another fault is changing its files`];
+  }
+  heldDown.add(node);
+  await cluster.kill(node);
+  const evidence = await work().finally(() => heldDown.delete(node));
+  await cluster.restart(node);
+  return evidence;
+}
+
+/** The target's `file` and `offset` are fractions, because a replay in Docker has other files. */
+function damageOne(files: readonly DataFile[], type: 'bitflip' | 'truncate', target: FaultTarget): readonly Damage[] {
+  // Databases preallocate their logs, so trailing zeros are no data.
+  const candidates = files
+    .map((file) => ({ file, usedBytes: file.content.findLastIndex((byte) => byte !== 0) + 1 }))
+    .filter(({ usedBytes }) => usedBytes > 0);
+  const chosen = candidates[Math.floor(Number(target['file']) * candidates.length)];
+  if (chosen === undefined) {
+    return [];
+  }
+
+  const { file, usedBytes } = chosen;
+  const offset = Math.floor(Number(target['offset']) * usedBytes);
+  if (type === 'truncate') {
+    const sentence = `truncated ${file.path} from ${file.content.length} to ${offset} bytes`;
+    return [{ file, content: file.content.subarray(0, offset), sentence }];
+  }
+  const bit = Number(target['bit']);
+  const content = new Uint8Array(file.content);
+  content[offset]! ^= 1 << bit;
+  return [{ file, content, sentence: `flipped bit ${bit} of byte ${offset} of ${file.path}` }];
+}
+
+function rollBack(files: readonly DataFile[], copies: readonly DataFile[]): readonly Damage[] {
+  return files.flatMap((file) => {
+    const content = copies.find(({ path }) => path === file.path)?.content;
+    const hasChanged = content !== undefined && Buffer.compare(content, file.content) !== 0;
+    return hasChanged ? [{ file, content, sentence: `put back an older copy of ${file.path}` }] : [];
+  });
+}
+
+/** Overwriting a file that the node has changed since would be new damage. */
+async function repair(
+  node: string,
+  files: readonly DataFile[],
+  damages: readonly Damage[],
+): Promise<readonly string[]> {
+  const evidence: string[] = [];
+  for (const { file: original, content } of damages) {
+    const file = files.find(({ path }) => path === original.path);
+    if (file !== undefined && Buffer.compare(file.content, content) === 0) {
+      await file.write(original.content);
+      evidence.push(`${node}: repaired ${file.path}`);
+    }
+  }
+  return evidence;
+}

@@ -1,0 +1,209 @@
+// The fault `membership:shape=wipe` replaces a node as operators do. Injecting it removes the node
+// from the cluster and wipes it. Healing adds it again, and starts it with `joins`.
+//
+// Requests may be refused or time out, so each step is repeated until it succeeds. The invariants:
+//
+// - A node is wiped only after its removal has been confirmed while it was down.
+// - It stays down from then until it has been added, whatever other faults restart.
+// - One node is replaced at a time. If other faults keep a replacement from finishing, the next
+//   one or the recovery phase goes on with it.
+
+import { present } from '../../base/assert.ts';
+import { type Deadline, deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
+import { lastOutputLine } from '../../checker/verdict.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import type { Maintenance } from '../../cluster/maintenance.ts';
+import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
+import { findLeader, leaderStatus, nodeStatus } from '../../cluster/status.ts';
+import type { RecoveryValue } from '../../history/event-values.ts';
+import type { Evidence, Fault } from '../nemesis.ts';
+import { leavesQuorum } from '../targets.ts';
+import { isServing } from './rolling.ts';
+
+const statusTimeoutMs = 1000;
+const retryIntervalMs = 250;
+const removeTimeoutMs = 5000;
+/** Longer than other faults usually keep a majority down. */
+const joinTimeoutMs = 30_000;
+
+/** The latest replacement in each cluster. */
+const replacements = new WeakMap<Cluster, Replacement>();
+
+/** With `isRunning`, the first request to remove the node comes before it is killed. */
+export function createReplacement(node: string, isRunning: boolean, cluster: Cluster): Fault {
+  const replacement = new Replacement(node, cluster);
+  const after = (timeoutMs: number) => deadlineAfter(cluster.clock, timeoutMs * cluster.timeScale);
+  let hasBegun = false;
+
+  return {
+    description: `wipe: ${node} is ${isRunning ? 'removed' : 'killed, removed'}, wiped and added`,
+    leavesQuorum: leavesQuorum(cluster, [node]),
+    hit: [node],
+
+    inject: async () => {
+      await finishReplacement(cluster, after(joinTimeoutMs));
+      const previous = replacements.get(cluster);
+      if (previous !== undefined && previous.step !== 'done') {
+        const evidence = [`${node}: spared, as ${previous.node} is still being replaced`];
+        return { evidence, effective: false, observed: {} };
+      }
+
+      hasBegun = true;
+      replacements.set(cluster, replacement);
+      await replacement.remove(isRunning, after(removeTimeoutMs));
+      return replacement.takeEvidence();
+    },
+
+    heal: async () => {
+      if (!hasBegun) {
+        return { evidence: [], effective: false, observed: {} };
+      }
+      await replacement.finish(after(joinTimeoutMs));
+      return { ...replacement.takeEvidence(), stillActive: replacement.step === 'done' ? undefined : true };
+    },
+  };
+}
+
+/** Goes on with a replacement that is under way. Resolves to what keeps it from finishing. */
+export async function finishReplacement(cluster: Cluster, deadline: Deadline): Promise<RecoveryValue['unreplaced']> {
+  const replacement = replacements.get(cluster);
+  await replacement?.finish(deadline);
+  if (replacement === undefined || replacement.step === 'done') {
+    return undefined;
+  }
+  return { node: replacement.node, reason: replacement.obstacle };
+}
+
+class Replacement {
+  readonly node: string;
+  step: 'remove' | 'add' | 'join' | 'done' = 'remove';
+  /** Why the last attempt at `step` failed. */
+  obstacle = '';
+  readonly #cluster: Cluster;
+  readonly #maintenance: Maintenance;
+  readonly #evidence = new Set<string>();
+  /** A later fault may also wait for this replacement, and their steps must not overlap. */
+  #isBusy = false;
+  #requestCount = 0;
+  /** The commit index that the new node must reach. */
+  #goalIndex: number | undefined;
+
+  constructor(node: string, cluster: Cluster) {
+    this.node = node;
+    this.#cluster = cluster;
+    this.#maintenance = present(cluster.maintenance, 'the backend supports this fault');
+  }
+
+  async remove(isRunning: boolean, deadline: Deadline): Promise<void> {
+    const { node } = this;
+    this.#isBusy = true;
+    // A node may exit when it is removed, and if it cannot reach the cluster that it is to join.
+    this.#maintenance.mayExit.add(node);
+    if (isRunning && (await this.#request('removeMember'))) {
+      this.#evidence.add('removed before it was killed');
+    }
+    this.#maintenance.heldDown.add(node);
+    await this.#cluster.kill(node);
+    this.#isBusy = false;
+
+    await this.#advanceUntil(() => this.step !== 'remove', deadline);
+  }
+
+  finish(deadline: Deadline): Promise<void> {
+    return this.#advanceUntil(() => this.step === 'done', deadline);
+  }
+
+  /** Returns what has happened since the last call. */
+  takeEvidence(): Evidence {
+    const evidence = [...this.#evidence].map((sentence) => `${this.node}: ${sentence}`);
+    this.#evidence.clear();
+    return { evidence, effective: this.step !== 'remove', observed: { step: this.step } };
+  }
+
+  async #advanceUntil(isReached: () => boolean, deadline: Deadline): Promise<void> {
+    const { clock, timeScale } = this.#cluster;
+    await pollUntil(clock, retryIntervalMs * timeScale, deadline, async () => {
+      if (!isReached() && !this.#isBusy) {
+        this.#isBusy = true;
+        await this.#attemptStep();
+        this.#isBusy = false;
+      }
+      return isReached() || null;
+    });
+  }
+
+  async #attemptStep(): Promise<void> {
+    const { node, step } = this;
+    if (step === 'remove' && (await this.#request('removeMember'))) {
+      await this.#maintenance.wipe(node);
+      this.#enter('add', 'removed and wiped');
+    } else if (step === 'add' && (await this.#request('addMember'))) {
+      this.#maintenance.heldDown.delete(node);
+      await this.#cluster.restart(node);
+      this.#enter('join', 'started on an empty disk');
+    } else if (step === 'join' && (await this.#hasJoined())) {
+      this.#maintenance.mayExit.delete(node);
+      this.#enter('done', 'has joined, and is ready');
+    }
+  }
+
+  #enter(step: Replacement['step'], evidence: string): void {
+    this.step = step;
+    this.obstacle = 'it has not caught up as a voter';
+    this.#evidence.add(evidence);
+  }
+
+  #fail(obstacle: string): false {
+    this.obstacle = obstacle;
+    this.#evidence.add(obstacle);
+    return false;
+  }
+
+  /** Asks only the leader, because a follower might forward the request after a later one. */
+  async #request(action: 'removeMember' | 'addMember'): Promise<boolean> {
+    const cluster = this.#cluster;
+    const { actions, status } = cluster.system;
+    if (actions?.[action] === undefined) {
+      return true;
+    }
+
+    const others = servingNodes(cluster).filter((node) => node !== this.node);
+    const nextInTurn = others[this.#requestCount++ % others.length]!;
+    const viaNode = status === undefined ? nextInTurn : await findLeader(cluster, statusTimeoutMs);
+    if (viaNode === null) {
+      return this.#fail(`no leader for ${action}`);
+    }
+    const member = plannedNodes(cluster, [this.node])[0]!;
+    const outcome = await runAdmin(cluster, viaNode, (all, node) => all[action]?.(node, member, cluster.plan));
+    return outcome.ok || this.#fail(`${action} failed on ${outcome.error.message}`);
+  }
+
+  async #hasJoined(): Promise<boolean> {
+    const cluster = this.#cluster;
+    const { node } = this;
+    const { detail } = await cluster.observe(node);
+    // If another fault has killed the node, that fault restarts it.
+    if (/^exited with (?!137)/.test(detail)) {
+      const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
+      this.obstacle = `it ${detail}, last output: ${output}`;
+      this.#evidence.add(`started again, as it ${detail}`);
+      await cluster.restart(node);
+      return false;
+    }
+    if (!(await isServing(cluster, node))) {
+      return false;
+    }
+    if (cluster.system.status === undefined) {
+      return true;
+    }
+
+    const leader = await leaderStatus(cluster, statusTimeoutMs);
+    const own = await nodeStatus(cluster, node, statusTimeoutMs);
+    if (leader === null || own === null) {
+      return false;
+    }
+    this.#goalIndex ??= leader.commitIndex ?? 0;
+    const isVoter = leader.members?.some(({ id, role }) => id === node && role === 'voter') ?? true;
+    return isVoter && (own.commitIndex ?? this.#goalIndex) >= this.#goalIndex;
+  }
+}
