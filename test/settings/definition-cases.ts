@@ -282,7 +282,20 @@ const withActions = `nodes: 3,
   },
   upgradeTo: { packages: [], files: { '/srv/probe.mjs': ${probeProgram} }, run: ['echo -n upgraded > /etc/probe.conf'] }`;
 
+const replacingRun = ({ probe }: Runner) =>
+  probe(
+    `nodes: 3, status: async (node) => (await node.get('/note/status'), { isLeader: node.name === 'n1' }),
+    files: ({ joins }) => ({ '/etc/probe.conf': joins ? 'joiner' : 'founder' }),
+    actions: {
+      removeMember: (node, { name }) => node.get('/note/remove-' + name),
+      addMember: (node, { name }) => node.get('/note/add-' + name),
+    }`,
+    '--nemesis membership:nodes=n3',
+  );
+
 export const actionCases: Readonly<Record<keyof ClusterChanges, Case>> = {
+  removeMember: async (runner) => expect(output(await replacingRun(runner), 'n3')).toMatch(/file founder.*file joiner/s),
+  addMember: async (runner) => expect(output(await replacingRun(runner), 'n1')).toMatch(/remove-n3.*add-n3/s),
   changeMembers: async ({ probe }) =>
     expect(output(await probe(withActions, '--nemesis membership'), 'n1')).toContain('note members'),
   transferLeadership: async ({ probe }) =>
