@@ -1,17 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { connect } from 'node:net';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { defineSystem, type TestedNode } from 'raft-chaos';
-
-/** The fields of JetStream's responses that this module reads. */
-interface ApiResponse {
-  readonly error?: { readonly description: string };
-  readonly state?: { readonly subjects?: Readonly<Record<string, number>> };
-}
+import { open, requestOnce } from './nats/connection.ts';
 
 interface JetStreamInfo {
   readonly account_details?: readonly [
@@ -33,63 +25,18 @@ function buildServer(version: string): string {
   return program;
 }
 
-/**
- * Opens a connection for one request at a time. It implements the NATS protocol directly, to avoid
- * hidden retries.
- */
-async function open({ host, port }: TestedNode) {
-  const socket = connect({ host, port, noDelay: true });
-  await once(socket, 'connect');
-  const reader = createInterface({ input: socket, crlfDelay: Infinity });
-  // A reader is not closed automatically when its socket is destroyed.
-  socket.on('close', () => reader.close());
-  const lines = reader[Symbol.asyncIterator]();
-  const nextLine = async (): Promise<string> => {
-    const { done, value } = await lines.next();
-    if (done) {
-      throw new Error('the connection was closed');
-    }
-    return value;
-  };
-  const inbox = `inbox.${crypto.randomUUID()}`;
-  let requests = 0;
-  socket.write(`CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB ${inbox}.* 1\r\n`);
-  const request = async (subject: string, body: object): Promise<ApiResponse> => {
-    const text = JSON.stringify(body);
-    const replyTo = `${inbox}.${++requests}`;
-    socket.write(`PUB ${subject} ${replyTo} ${text.length}\r\n${text}\r\n`);
-    for (;;) {
-      const [verb, to] = (await nextLine()).split(' ');
-      if (verb === 'PING') {
-        socket.write('PONG\r\n');
-      }
-      if (to !== replyTo) {
-        continue;
-      }
-      // A message with headers has a status instead of a response, such as 503 if no server has the
-      // stream.
-      if (verb === 'HMSG') {
-        throw new Error(await nextLine());
-      }
-      const response: ApiResponse = JSON.parse(await nextLine());
-      if (response.error !== undefined) {
-        throw new Error(response.error.description);
-      }
-      return response;
-    }
-  };
-  return { request, close: () => void socket.destroy() };
-}
-
 async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
   const { host, port } = await node.mappedAddress(8222);
   return (await (await fetch(`http://${host}:${port}/${path}`, { signal: AbortSignal.timeout(2000) })).json()) as Body;
 }
 
 /**
- * A file-backed NATS JetStream stream, replicated to all nodes. Each element is a message with its
- * own subject, so the stream's list of subjects is the set. Reading by a consumer would write to
- * the cluster's log, and that hides the loss of the stream in 2.10.20.
+ * A file-backed NATS JetStream stream, replicated to all nodes.
+ *
+ * A log is a subject, and its offsets are the stream's sequence numbers. Any replica may serve a
+ * poll, so replicas that differ are noticed. Each element of a set is a message with its own
+ * subject, so the stream's list of subjects is the set. Reading by a consumer would write to the
+ * cluster's log, and that hides the loss of the stream in 2.10.20.
  */
 export default defineSystem({
   name: 'nats',
@@ -112,28 +59,50 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
   // Followers respond to requests about the stream if it has no leader.
   guarantees: () => ({ set: 'eventual' }),
   ready: {
-    cluster: async (nodes) => {
-      const { request, close } = await open(nodes[0] as TestedNode);
-      // Until the servers have elected a leader, the request may get no response.
-      const timer = setTimeout(close, 4000);
-      const stream = { name: 'sets', subjects: ['sets.>'], storage: 'file', num_replicas: nodes.length };
-      await request('$JS.API.STREAM.CREATE.sets', stream).finally(() => {
-        clearTimeout(timer);
-        close();
-      });
-    },
+    cluster: (nodes) =>
+      requestOnce(nodes[0]!, '$JS.API.STREAM.CREATE.chaos', {
+        name: 'chaos',
+        subjects: ['sets.>', 'logs.>'],
+        storage: 'file',
+        num_replicas: nodes.length,
+        allow_direct: true,
+      }),
   },
   status: async (node) => {
     const { account_details: accounts } = await monitor<JetStreamInfo>(node, 'jsz?accounts=true&streams=true');
     return { isLeader: accounts?.some((account) => account.stream_detail?.[0].cluster?.leader === node.name) === true };
   },
   version: async (node) => (await monitor<{ version: string }>(node, 'varz')).version,
+  actions: { stepDown: (node) => requestOnce(node, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', {}) },
   clients: {
+    log: async (node) => {
+      const { request, directGet, close } = await open(node);
+      let cursors = new Map<string, number>();
+      return {
+        send: async (key, value) => (await request(`logs.${key}`, value)).seq!,
+        assign: async (keys) => {
+          cursors = new Map(keys.map((key) => [key, cursors.get(key) ?? 0]));
+        },
+        seek: async (offsets) => {
+          cursors = new Map([...cursors, ...Object.entries(offsets)]);
+        },
+        poll: async () => {
+          const polled: Record<string, [number, number][]> = {};
+          for (const [key, cursor] of cursors) {
+            const messages = await directGet('chaos', `logs.${key}`, cursor);
+            polled[key] = messages.map(({ sequence, body }) => [sequence, Number(body)]);
+            cursors.set(key, messages.length === 0 ? cursor : messages.at(-1)!.sequence + 1);
+          }
+          return polled;
+        },
+        close,
+      };
+    },
     set: async (node) => {
       const { request, close } = await open(node);
       const read = async (set: string) => {
         try {
-          const { state } = await request('$JS.API.STREAM.INFO.sets', { subjects_filter: `sets.${set}.*` });
+          const { state } = await request('$JS.API.STREAM.INFO.chaos', { subjects_filter: `sets.${set}.*` });
           return Object.keys(state?.subjects ?? {}).map((subject) => Number(subject.split('.').at(-1)));
         } catch (error) {
           // Only the cluster's leader returns this error, so whatever was in the stream is gone.

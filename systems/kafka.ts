@@ -1,0 +1,117 @@
+import { type ClusterInfo, defineSystem, NotLeader, Refused } from 'raft-chaos';
+import { Broker } from './kafka/broker.ts';
+import { configFile, kafkaImage, startScript } from './kafka/image.ts';
+
+/** The workload's first key. Faults that aim at the leader hit the leader of this topic. */
+const firstTopic = 'k1';
+
+/** Brokers are numbered from 1. */
+const idOf = (name: string, { nodes }: ClusterInfo): number => nodes.findIndex((node) => node.name === name) + 1;
+const nameOf = (id: number, { nodes }: ClusterInfo): string | null => nodes[id - 1]?.name ?? null;
+
+/** All brokers, starting with the preferred leader. */
+const replicasFrom = (id: number, { nodes }: ClusterInfo): number[] =>
+  nodes.map((_, index) => ((id - 1 + index) % nodes.length) + 1);
+
+/**
+ * Apache Kafka with KRaft, from Maven Central. Every node is a broker and a controller. Each key is
+ * a topic with one partition, replicated to all nodes. Consumers fetch from their node's replica,
+ * so replicas that differ are noticed. Kafka does not sync its logs, and survives no power cut.
+ */
+export default defineSystem({
+  name: 'kafka',
+  options: {
+    version: { summary: 'the server version', default: '4.4.0' },
+    acks: { summary: 'the replicas that acknowledge a record', default: 'all', values: ['all', '1'] },
+    unclean: { summary: 'unclean.leader.election.enable', default: 'false', values: ['false', 'true'] },
+  },
+  image: ({ version }) => kafkaImage(version),
+  command: () => ['sh', '-c', startScript],
+  files: ({ name, host }, cluster) => ({
+    [configFile]: `process.roles=broker,controller
+node.id=${idOf(name, cluster)}
+controller.quorum.voters=${cluster.nodes.map((node) => `${idOf(node.name, cluster)}@${node.host}:9093`).join(',')}
+controller.listener.names=CONTROLLER
+listeners=PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093
+metadata.log.dir=/data/metadata
+log.dirs=/data/a,/data/b
+min.insync.replicas=${Math.floor(cluster.nodes.length / 2) + 1}
+unclean.leader.election.enable=${cluster.options.unclean}
+
+# By default, failures are detected after 9 to 30 seconds, which outlasts the faults of a run.
+broker.heartbeat.interval.ms=500
+broker.session.timeout.ms=2500
+replica.lag.time.max.ms=3000
+replica.socket.timeout.ms=3000
+controller.socket.timeout.ms=3000
+request.timeout.ms=3000
+socket.connection.setup.timeout.ms=2000
+socket.connection.setup.timeout.max.ms=2000
+
+# Segments roll within a run, and buffers fit a small heap.
+log.roll.ms=10000
+log.index.size.max.bytes=65536
+log.cleaner.dedupe.buffer.size=2097152
+`,
+  }),
+  port: 9092,
+  nodes: 3,
+  keepFiles: /\.log$|checkpoint$/,
+  failoverMs: 30_000,
+  ready: {
+    nodeTimeoutMs: 120_000,
+    cluster: ([node], cluster) =>
+      Broker.with(node!, (broker) => broker.createTopic(firstTopic, replicasFrom(1, cluster))),
+  },
+  status: async (node, cluster) => {
+    const partitions = await Broker.with(node, (broker) => broker.partitions());
+    const { leaderId = -1, leaderEpoch = 0 } = partitions.get(firstTopic) ?? {};
+    const leader = nameOf(leaderId, cluster);
+    return { isLeader: leader === node.name, leader, term: leaderEpoch };
+  },
+  version: async (_, { options }) => options.version,
+  actions: {
+    transferLeadership: (leader, to, cluster) =>
+      Broker.with(leader, (broker) => broker.reassign(() => replicasFrom(idOf(to.name, cluster), cluster))),
+    rebalance: (node, cluster) =>
+      Broker.with(node, (broker) =>
+        broker.reassign((topic) => replicasFrom(idOf(node.name, cluster) + topic, cluster)),
+      ),
+    moveReplicas: (node) => Broker.with(node, (broker) => broker.moveReplicas()),
+  },
+  clients: {
+    log: async (node, cluster) => {
+      const broker = await Broker.connect(node);
+      let cursors = new Map<string, number>();
+      return {
+        send: async (topic, value) => {
+          const partition = (await broker.partitions()).get(topic);
+          if (partition === undefined) {
+            await broker.createTopic(topic, replicasFrom(1, cluster));
+            throw new Refused(`the topic ${topic} is being created`, 'new-topic');
+          }
+          if (partition.leaderId !== idOf(node.name, cluster)) {
+            throw new NotLeader(nameOf(partition.leaderId, cluster));
+          }
+          return broker.produce(topic, value, cluster.options.acks === 'all' ? -1 : 1);
+        },
+        assign: async (topics) => {
+          cursors = new Map(topics.map((topic) => [topic, cursors.get(topic) ?? 0]));
+        },
+        seek: async (offsets) => {
+          cursors = new Map([...cursors, ...Object.entries(offsets)]);
+        },
+        poll: async () => {
+          const polled = await broker.fetch(cursors);
+          for (const [topic, records] of Object.entries(polled)) {
+            for (const [offset] of records) {
+              cursors.set(topic, offset + 1);
+            }
+          }
+          return polled;
+        },
+        close: () => broker.close(),
+      };
+    },
+  },
+});

@@ -1,0 +1,140 @@
+// Requests to one broker. They use the protocol layer of @platformatic/kafka 1.22, because its
+// producers and consumers choose their brokers, and retry. Every topic has one partition.
+
+import * as kafka from '@platformatic/kafka';
+import { Refused, type TestedNode } from 'raft-chaos';
+
+const timeoutMs = 5000;
+const maxFetchBytes = 64 * 1024;
+
+/** A replica that lags behind responds with one of these errors. */
+const notReplicatedYet = ['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'UNKNOWN_TOPIC_OR_PARTITION'];
+
+export class Broker {
+  readonly #connection = new kafka.Connection('raft-chaos');
+
+  static async connect({ host, port }: TestedNode): Promise<Broker> {
+    const broker = new Broker();
+    // An error also rejects the pending requests.
+    broker.#connection.on('error', () => {});
+    await broker.#connection.connect(host, port);
+    return broker;
+  }
+
+  /** Calls `use` with a connection that lasts until it has finished or timed out. */
+  static async with<Result>(node: TestedNode, use: (broker: Broker) => Promise<Result>): Promise<Result> {
+    const broker = await Broker.connect(node);
+    const timer = setTimeout(() => broker.close(), timeoutMs);
+    return use(broker).finally(() => {
+      clearTimeout(timer);
+      broker.close();
+    });
+  }
+
+  close(): void {
+    this.#connection.socket.destroy();
+  }
+
+  /** The partition of each topic, as far as this broker knows. `leaderId` is -1 without a leader. */
+  async partitions() {
+    const request = kafka.metadataV12.api.async(this.#connection, null);
+    const { topics } = await responseOf(request, ['LEADER_NOT_AVAILABLE']);
+    return new Map(topics.map(({ name, partitions }) => [name!, partitions[0]!]));
+  }
+
+  async createTopic(name: string, brokerIds: number[]): Promise<void> {
+    const assignments = [{ partitionIndex: 0, brokerIds }];
+    const topic = { name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
+    const request = kafka.createTopicsV7.api.async(this.#connection, [topic], timeoutMs, false);
+    await responseOf(request, ['TOPIC_ALREADY_EXISTS']);
+  }
+
+  /** Resolves to the record's offset. */
+  async produce(topic: string, value: number, acks: number): Promise<number> {
+    const record = { topic, value: Buffer.from(String(value)) };
+    const response = await responseOf(kafka.produceV9.api.async(this.#connection, acks, timeoutMs, [record]));
+    return Number((response as kafka.produceV9.ProduceResponse).responses[0]!.partitionResponses[0]!.baseOffset);
+  }
+
+  /** Resolves to the next committed records of this broker's own replicas, from these offsets on. */
+  async fetch(offsets: ReadonlyMap<string, number>) {
+    const common = { partition: 0, currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: maxFetchBytes };
+    const topics = [...offsets].map(([topicId, offset]) => ({
+      topicId,
+      partitions: [{ ...common, fetchOffset: BigInt(offset) }],
+    }));
+    // The request does not wait for records, and has neither a session nor a rack.
+    const request = kafka.fetchV12.api.async(this.#connection, 0, 0, maxFetchBytes, 0, 0, -1, topics, [], '');
+    const { responses } = await responseOf(request, notReplicatedYet);
+    return Object.fromEntries(
+      responses.map(({ topicId, partitions }) => [topicId, (partitions[0]!.records ?? []).flatMap(recordsOf)]),
+    );
+  }
+
+  /** Reorders the replicas of each topic, and makes the first one its leader. */
+  async reassign(replicasOf: (topicIndex: number) => number[]): Promise<void> {
+    const names = [...(await this.partitions()).keys()].sort();
+    const topics = names.map((name, index) => ({
+      name,
+      partitions: [{ partitionIndex: 0, replicas: replicasOf(index) }],
+    }));
+    await responseOf(kafka.alterPartitionReassignmentsV0.api.async(this.#connection, timeoutMs, topics));
+
+    const errorCode = (await electPreferredLeaders.async(this.#connection)).find((code) => code !== 0);
+    if (errorCode !== undefined) {
+      throw new kafka.ProtocolError(errorCode);
+    }
+  }
+
+  /** Starts to move each of this broker's replicas to its next log directory. */
+  async moveReplicas(): Promise<void> {
+    const all = [...(await this.partitions()).keys()].map((name) => ({ name, partitions: [0] }));
+    const { results } = await responseOf(kafka.describeLogDirsV4.api.async(this.#connection, all));
+    const moves = results.map(({ topics }, index) => ({
+      path: results[(index + 1) % results.length]!.logDir,
+      topics: topics
+        .filter(({ partitions }) => partitions.some(({ isFutureKey }) => !isFutureKey))
+        .map(({ name }) => ({ name, partitions: [0] })),
+    }));
+    await responseOf(kafka.alterReplicaLogDirsV2.api.async(this.#connection, moves));
+  }
+}
+
+function recordsOf({ firstOffset, records }: kafka.RecordsBatch) {
+  return records.map(({ offsetDelta, value }) => [Number(firstOffset) + offsetDelta, Number(String(value))] as const);
+}
+
+/** Awaits a response. Rejects with the first of its errors that is not `harmless`. */
+async function responseOf<Response>(request: Promise<Response>, harmless: readonly string[] = []): Promise<Response> {
+  try {
+    return await request;
+  } catch (thrown) {
+    if (!(thrown instanceof kafka.ResponseError)) {
+      throw thrown;
+    }
+    const error = thrown.errors.find(({ apiId }) => !harmless.includes(apiId));
+    if (error === undefined) {
+      return thrown['response'];
+    }
+    // NOT_LEADER_OR_FOLLOWER is no refusal: a leader that is deposed after the append sends it too.
+    const { message, apiId: code } = error;
+    throw code === 'NOT_ENOUGH_REPLICAS' ? new Refused(message, code) : Object.assign(new Error(message), { code });
+  }
+}
+
+/** The library lacks ElectLeaders. This one covers all partitions, and resolves to error codes. */
+const electPreferredLeaders = kafka.createAPI<[], number[]>(
+  43,
+  2,
+  () => kafka.Writer.create().appendInt8(0).appendUnsignedVarInt(0).appendInt32(timeoutMs).appendTaggedFields(),
+  (_correlationId, _key, _version, reader) => {
+    const readPartition = () => ({
+      id: reader.readInt32(),
+      code: reader.readInt16(),
+      message: reader.readNullableString(),
+    });
+    const readTopic = () => ({ name: reader.readString(), partitions: reader.readArray(readPartition) });
+    const response = { throttleMs: reader.readInt32(), code: reader.readInt16(), topics: reader.readArray(readTopic) };
+    return [response, ...response.topics.flatMap(({ partitions }) => partitions)].map(({ code }) => code);
+  },
+);

@@ -1,0 +1,19 @@
+<!-- The broker and a logger. Maven copies them, with their dependencies, for the image. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>raft-chaos</groupId>
+  <artifactId>kafka</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka_2.13</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-simple</artifactId>
+      <version>1.7.36</version>
+    </dependency>
+  </dependencies>
+</project>
