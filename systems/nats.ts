@@ -1,7 +1,3 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 import { open, requestOnce } from './nats/connection.ts';
 
@@ -9,20 +5,6 @@ interface JetStreamInfo {
   readonly account_details?: readonly [
     { readonly stream_detail?: readonly [{ readonly cluster?: { readonly leader?: string } }] },
   ];
-}
-
-/**
- * Returns the path of the server binary. Go builds each version once, on this machine, which must
- * run Linux.
- */
-function buildServer(version: string): string {
-  const folder = join(homedir(), '.cache', 'raft-chaos', `nats-${version}`);
-  const program = join(folder, 'nats-server');
-  const env = { ...process.env, GOBIN: folder, CGO_ENABLED: '0' };
-  if (!existsSync(program)) {
-    execFileSync('go', ['install', `github.com/nats-io/nats-server/v2@v${version}`], { env });
-  }
-  return program;
 }
 
 async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
@@ -44,7 +26,7 @@ export default defineSystem({
     version: { summary: 'the server version', default: '2.12.1' },
     sync: { summary: 'sync_interval; the default of NATS is 2m', default: 'always' },
   },
-  image: ({ version }) => ({ files: { '/usr/local/bin/nats-server': buildServer(version) } }),
+  image: ({ version }) => ({ go: `github.com/nats-io/nats-server/v2@v${version}` }),
   command: () => ['nats-server', '--config', '/etc/nats.conf'],
   files: ({ name }, { nodes, options }) => ({
     '/etc/nats.conf': `server_name: ${name}

@@ -57,7 +57,7 @@ ${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
 
 ## Commands
 
-In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/services/notes\`, or \`test/verdicts/npm-bugs/services\`. Old versions need micromamba, NATS needs Go, pysyncobj pip, raft-lite Cargo, and Elasticsearch and Hazelcast need Maven.
+In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/services/notes\`, or \`test/verdicts/npm-bugs/services\`. Old versions need micromamba, NATS needs Go, pysyncobj pip, raft-lite Cargo, and Elasticsearch, Hazelcast and Kafka need Maven.
 
 | row | command | the control has |
 | --- | --- | --- |
