@@ -2,6 +2,7 @@
  * The `raft-chaos` package: functions for defining your own systems, workloads and nemeses, and for
  * running tests with them.
  */
+
 export type { ChaosResult } from './api/chaos-result.ts';
 export type { CheckResult } from './api/check/check.ts';
 export type { CheckOptions } from './api/check/options.ts';
@@ -12,6 +13,7 @@ export type { CheckedRun, RunResult } from './api/run-result.ts';
 export type { ShrinkResult } from './api/shrink/shrink.ts';
 export type { SwarmResult } from './api/swarm.ts';
 export { UsageError } from './base/errors.ts';
+export type { WatchEvent, WatchResponse } from './checker/log/watch.ts';
 export { type Config, defineConfig } from './config.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
 export { defineSchedule, type ScheduledFault } from './nemesis/schedule-file.ts';
@@ -28,6 +30,7 @@ export { defineSystem } from './system/define-system.ts';
 export type {
   Action,
   Actions,
+  AppliedState,
   ClientFactory,
   ClusterChanges,
   ClusterInfo,

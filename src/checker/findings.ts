@@ -101,6 +101,7 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   'incompatible-order': ['read saw an incompatible order', 'reads saw an incompatible order'],
   oversold: ['item was oversold', 'items were oversold'],
   'negative-balance': ['read had a negative balance', 'reads had a negative balance'],
+  diverged: ['divergence of replicas', 'divergences of replicas'],
   'final-check': ['final check failed', 'final checks failed'],
   'wrong-total': ['read had a wrong total', 'reads had a wrong total'],
   'wrong-balance': ['read had wrong balances', 'reads had wrong balances'],

@@ -20,6 +20,7 @@ import { Clients, type ClientsDeps } from './clients/clients.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
 import { createFailoverTest } from './monitors/failover-monitor.ts';
 import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
+import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
 import { createWriteMonitor } from './monitors/write-monitor.ts';
 import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
@@ -44,6 +45,7 @@ export class Run {
   readonly crashes: CrashMonitor;
   readonly successes = new SuccessMonitor();
   readonly steps: StepFeed;
+  readonly replicas: ReplicaMonitor;
   readonly writes: ReturnType<typeof createWriteMonitor>;
   /** Undefined for systems that state no failover time. */
   readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
@@ -74,6 +76,7 @@ export class Run {
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
     this.steps = new StepFeed(cluster);
+    this.replicas = new ReplicaMonitor(cluster, this.record);
     this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs);
     this.failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs);
 
@@ -145,6 +148,7 @@ export class Run {
   /** Closes the clients and stops the monitors. The cluster keeps running. */
   async close(): Promise<void> {
     this.clients.close();
+    this.replicas.stop();
     await Promise.all([this.machine.stop(), ...this.#cleanups.map((cleanup) => cleanup())]);
   }
 

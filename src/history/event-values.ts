@@ -188,6 +188,22 @@ export const commitLag = v.object({
   behind: v.record(v.string(), v.number()),
 });
 
+const digestReport = v.object({ node: v.string(), digest: v.string() });
+
+export const divergence = v.object({ index: v.number(), reports: v.tuple([digestReport, digestReport]) });
+
+export const replicasAtRest = v.object({
+  outcome: convergenceOutcome,
+  /** How long the nodes were allowed to make no progress. */
+  timeoutMs: v.number(),
+  /** The last applied index of each node. */
+  indexes: v.record(v.string(), v.number()),
+  /** The nodes whose final state was compared with that of no other. */
+  uncompared: v.array(v.string()),
+  /** Why digests are missing. */
+  errors: v.array(v.string()),
+});
+
 export const finalCheckOutcome = v.object({
   name: v.string(),
   /** The number of violations, or null if the check could not run. */

@@ -47,6 +47,10 @@ const eventSchemas = {
   convergence: values.convergenceOutcome,
   /** The wait for the nodes' commit indexes ended before all had caught up. */
   'commit-lag': values.commitLag,
+  /** Two digests of the applied state differ at the same index. */
+  divergence: values.divergence,
+  /** The comparison of the replicas at rest. */
+  replicas: values.replicasAtRest,
   /** Spans the system's `finalChecks`. */
   'final-checks': v.array(values.finalCheckOutcome),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */

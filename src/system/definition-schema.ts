@@ -154,6 +154,7 @@ export const systemSchema = objectOf<SystemDefinition>({
   options: v.optional(dictionary(option, 'an object of { summary, default }')),
   secrets: v.optional(stringArray),
   nodes: v.optional(positiveInteger),
+  minNodes: v.optional(positiveInteger),
   dependencies: v.optional(dependencies),
   restart: v.optional(v.literal('on-failure', "'on-failure'")),
   ready: v.optional(readiness),

@@ -17,7 +17,7 @@ import type { Sockets } from '../base/ports/sockets.ts';
 import type { Random } from '../base/random.ts';
 import { isTexts } from '../base/value-checks.ts';
 import type { CrashOrigin } from '../checker/health/crashes.ts';
-import type { NodeStatus, SystemMember } from './node-status.ts';
+import type { AppliedState, NodeStatus, SystemMember } from './node-status.ts';
 import type { SystemObserver } from './observer.ts';
 import type { Obstacles } from './obstacles.ts';
 import type { TestedNode } from './tested-node.ts';
@@ -99,6 +99,11 @@ export interface SystemDefinition<Options extends string = string> {
   readonly port: number;
   /** The number of nodes, unless overridden by `--nodes`. Defaults to 5. */
   readonly nodes?: number;
+  /**
+   * The size of the smallest cluster that keeps the guarantees. Fewer nodes are refused. If it is
+   * less than `nodes`, the scenario `smallest-cluster` tests it in Docker.
+   */
+  readonly minNodes?: number;
   /**
    * Programs that the nodes need but that serve no clients, such as a database, a worker or a cron
    * job. Nodes reach each dependency by its name. The nodes are not required to work while a
@@ -723,7 +728,7 @@ export interface Readiness<Options extends string = string> {
   readonly clusterTimeoutMs?: number;
 }
 
-export type { NodeStatus, SystemMember };
+export type { AppliedState, NodeStatus, SystemMember };
 
 /**
  * Something that an operator does to one node, such as a compaction. It resolves when it is done,

@@ -21,6 +21,12 @@ export interface NodeStatus {
    * require it.
    */
   readonly snapshotIndex?: number;
+  /**
+   * A digest of what the node has applied. Different digests at the same index are `diverged`, and
+   * so are nodes that stay at different indexes at rest. `status` is called many times a second, so
+   * give a function if the digest is costly: under load, that is called at most once a second.
+   */
+  readonly applied?: AppliedState | (() => Promise<AppliedState>);
   /** On a leader, the index of the last log entry that each other member has acknowledged. */
   readonly matchIndexes?: Readonly<Record<string, number>> | null;
   /** The number of times the node has started; 1 on the first start. */
@@ -37,6 +43,14 @@ export interface NodeStatus {
   readonly members?: readonly SystemMember[];
   /** Whether the member list is committed. Defaults to true. */
   readonly membersCommitted?: boolean;
+}
+
+/** Both fields must be read at the same moment, from state that is committed. */
+export interface AppliedState {
+  /** How far the node has come, in a unit that all nodes share: a log index, or a revision. */
+  readonly index: number;
+  /** A hash of the state at that index. It must not cover what is local, such as file sizes. */
+  readonly digest: string;
 }
 
 export interface SystemMember {

@@ -105,6 +105,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   port: prints('n1', 'port 3100'),
   nodes: async (runner) =>
     expect(new Set(invocations(await fullRun(runner)).map(({ node }) => node))).toEqual(new Set(['n1', 'n2'])),
+  minNodes: ({ probe }) => expectUsageError(probe('minNodes: 3'), 'minNodes is 3'),
   dependencies: prints('db', 'args db'),
   restart: async ({ probe }) => {
     const crashing = `environment: () => ({ CRASH: 'once' })`;

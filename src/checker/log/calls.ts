@@ -17,6 +17,7 @@ export function streamCalls(
   history: Iterable<Operation>,
   vocabulary: Vocabulary,
   onInvocation: (invocation: Operation) => OnCompletion,
+  onNemesis?: (operation: Operation) => void,
 ): string | undefined {
   const pending = new PendingCalls<OnCompletion>();
   let cutShort: string | undefined;
@@ -24,6 +25,7 @@ export function streamCalls(
   for (const operation of history) {
     const { process, type } = operation;
     if (process === 'nemesis') {
+      onNemesis?.(operation);
       if (isEvent(operation, 'convergence')) {
         cutShort = inconclusiveWaits[isEventEnd(operation, 'convergence') ? operation.value : 'interrupted'];
       }

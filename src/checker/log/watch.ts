@@ -40,7 +40,12 @@ export type WatchResponse =
  */
 export function checkWatch(history: Iterable<Operation>): CheckerResult {
   const store = new WatchedStore();
-  const cutShort = streamCalls(history, watchVocabulary, (invocation) => store.begin(invocation));
+  const cutShort = streamCalls(
+    history,
+    watchVocabulary,
+    (invocation) => store.begin(invocation),
+    (operation) => store.noteAction(operation),
+  );
   const late = store.check(cutShort);
   const { delivered, compacted, unseen } = store.countAcknowledgedEvents();
 
@@ -62,7 +67,7 @@ export function checkWatch(history: Iterable<Operation>): CheckerResult {
 interface Subscription {
   readonly prefix: string;
   cursor: Cursor;
-  /** The revision of its latest event or progress notification. */
+  /** The revision of its latest event or progress; at first, the one before its start. */
   latest: number;
 }
 
@@ -88,6 +93,14 @@ class WatchedStore {
   /** The compactions that have not failed, in the order of their invocations. */
   readonly #compactions = new Set<Compaction>();
   readonly #cancellations: Cancellation[] = [];
+  /** The index at which an operator first began to compact, up to a revision that is not known. */
+  #operatorCompacted = Number.POSITIVE_INFINITY;
+
+  noteAction({ value, index }: Operation): void {
+    if (recordOf(recordOf(value)['target'])['action'] === 'compact') {
+      this.#operatorCompacted = Math.min(this.#operatorCompacted, index);
+    }
+  }
 
   begin(invocation: Operation): OnCompletion {
     if (invocation.key !== undefined) {
@@ -111,14 +124,19 @@ class WatchedStore {
     this.#revisions.check([...readers.skips(), ...(cutShort === undefined ? readers.shortfalls() : [])]);
     const compacted = this.#compacted();
     for (const cancellation of this.#cancellations) {
-      this.#checkCancellation(cancellation, compacted.before(cancellation.witness.index).position);
+      const { revision, witness } = cancellation;
+      const mayBeOperators = witness.index > this.#operatorCompacted;
+      this.#checkCancellation(cancellation, mayBeOperators ? revision : compacted.before(witness.index).position);
     }
     return readers.check(cutShort);
   }
 
   countAcknowledgedEvents() {
     const counts = { delivered: 0, compacted: 0, unseen: 0 };
-    const oldest = this.#compacted().position;
+    const oldest = this.#cancellations.reduce(
+      (max, { revision }) => Math.max(max, revision),
+      this.#compacted().position,
+    );
     for (const entry of this.#log.entries) {
       if (entry.acknowledged === none || this.#readers.isLost(entry)) {
         continue;
@@ -203,7 +221,11 @@ class WatchedStore {
 
     return ({ type, index }) => {
       if (type === 'ok') {
-        this.#subscriptions.set(sessionOf(invocation), { prefix, cursor: { next: from, since: index }, latest: none });
+        this.#subscriptions.set(sessionOf(invocation), {
+          prefix,
+          cursor: { next: from, since: index },
+          latest: from - 1,
+        });
       } else {
         this.#subscriptions.delete(sessionOf(invocation));
       }

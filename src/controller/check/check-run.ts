@@ -23,6 +23,7 @@ import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/mi
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkRecovery, damageWarnings, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
+import { checkReplicas } from '../../checker/health/replicas.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
@@ -92,10 +93,11 @@ function malformedEventCheckers(history: readonly Operation[]): Checkers {
   return { events: () => ({ valid: 'unknown', reason, anomalies: [] }) };
 }
 
-/** Raft's invariants, if the run saw the nodes' states, traces or status. */
+/** Raft's invariants and the agreement of replicas, as far as the run saw the nodes' states. */
 function protocolCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const isObserved = spec.watched || checkedTraces(history) !== undefined || describeStatusRules(history) !== null;
-  return isObserved ? { protocol: checkProtocol } : {};
+  const replicas = checkReplicas(history);
+  return { ...(isObserved && { protocol: checkProtocol }), ...(replicas && { replicas: () => replicas }) };
 }
 
 /** The workload's checkers. A time limit of the caller overrides that of the run. */

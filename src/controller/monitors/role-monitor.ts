@@ -5,7 +5,7 @@ import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
-import type { StepFeed } from '../../nemesis/steps.ts';
+import type { Run } from '../run-state.ts';
 import type { NodeStatus } from '../../system/definition.ts';
 import { ReactionMonitor } from './reaction-monitor.ts';
 import type { StatusRules } from './status-rules.ts';
@@ -30,15 +30,10 @@ export function watchSteps(cluster: Cluster, record: RecordOperation): () => Pro
 /**
  * Polls each node 2 to 10 times a second to see whether it leads. Role changes are recorded as
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
- * because their roles can be read from the traces. `rules` and `steps` get the responses. Returns
- * a function that stops the polling.
+ * because their roles can be read from the traces. `rules` and the run's monitors get the responses.
+ * Returns a function that stops the polling.
  */
-export function watchRoles(
-  cluster: Cluster,
-  record: RecordOperation,
-  rules: StatusRules | null,
-  steps: StepFeed,
-): () => Promise<void> {
+export function watchRoles({ cluster, record, steps, replicas }: Run, rules: StatusRules | null): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);
   const observeSnapshots = watchSnapshots(record);
   const minPauseMs = cluster.backend === 'sim' ? rolePollMs : minPollMs;
@@ -68,6 +63,7 @@ export function watchRoles(
           rules?.add(status, incarnation, cluster.clock.nowNs());
         }
         reactions.observeStatus(status);
+        replicas.observe(status);
       }
 
       const latencyMs = (cluster.clock.nowNs() - sentNs) / 1e6;

@@ -120,6 +120,51 @@ export async function awaitCommitIndexes(run: Run, nodes: readonly string[]): Pr
   return outcome === 'converged';
 }
 
+/** How often nodes that keep applying at rest are asked for digests at a common index. */
+const maxDigestRounds = 20;
+
+/**
+ * Waits until every node has applied as much as any had at first, compares their digests, and
+ * records a `replicas` event. Resolves to whether all caught up.
+ */
+export async function compareReplicas(run: Run, nodes: readonly string[]): Promise<boolean> {
+  const { cluster, replicas } = run;
+  const indexes = new Map<string, number>();
+  const silent = new Set<string>();
+  const poll = async (node: string): Promise<void> => {
+    const status = await nodeStatus(cluster, node, statusTimeoutMs);
+    const index = status && (await replicas.compare(status));
+    if (index === null) {
+      silent.add(node);
+    } else {
+      silent.delete(node);
+      indexes.set(node, index);
+    }
+  };
+
+  const timeoutMs = replicationTimeoutMsOf(run.options);
+  let goal = 0;
+  const outcome = await repeatWhileBehind(run, timeoutMs, async () => {
+    const isGoalKnown = indexes.size === nodes.length;
+    await Promise.all(nodes.map(poll));
+    goal = isGoalKnown ? goal : Math.max(0, ...indexes.values());
+    const lags = [...indexes.values()].map((index) => Math.max(0, goal - index));
+    const missing = lags.reduce((sum, lag) => sum + lag, silent.size);
+    return { missing: replicas.hasDiverged ? 0 : missing, progress: -missing };
+  });
+
+  const findUncompared = () => nodes.filter((node) => nodes.length > 1 && (replicas.agreedIndexes.get(node) ?? -1) < goal);
+  const mayAgree = outcome === 'converged' && !replicas.hasDiverged;
+  for (let round = 0; mayAgree && findUncompared().length > 0 && round < maxDigestRounds; round++) {
+    await Promise.all(nodes.map(poll));
+  }
+
+  const errors = [...silent].map((node) => `${node} reported no digest: ${replicas.errors.get(node) ?? 'no response'}`);
+  const states = { indexes: Object.fromEntries(indexes), uncompared: findUncompared(), errors };
+  recordEvent(run.record, 'replicas', { outcome, timeoutMs, ...states });
+  return outcome === 'converged';
+}
+
 /** Records which nodes are behind, after the final reads have waited for them without a verdict. */
 export async function recordCommitLag(run: Run, nodes: readonly string[], outcome: ConvergenceOutcome): Promise<void> {
   const indexes = await fetchCommitIndexes(run, nodes);

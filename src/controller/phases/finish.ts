@@ -9,7 +9,7 @@ import { finishReplacement } from '../../nemesis/faults/replacement.ts';
 import { finishWorkload } from '../../workload/final-reads.ts';
 import type { WorkloadRun } from '../../workload/workload.ts';
 import type { Run } from '../run-state.ts';
-import { awaitCommitIndexes, awaitConvergence, recordCommitLag } from './convergence.ts';
+import { awaitCommitIndexes, awaitConvergence, compareReplicas, recordCommitLag } from './convergence.ts';
 import { runFinalChecks } from './final-checks.ts';
 import { awaitRecovery } from './recovery.ts';
 /** Ends the load, and waits for the cluster to recover. Resolves to the nodes that did. */
@@ -113,13 +113,15 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
   if (outcome === 'overloaded' || outcome === 'progressing') {
     await recordCommitLag(run, nodes, outcome);
   }
+  const mayCompare = run.replicas.isUsed && nodes.length > 0 && (isCaughtUp || run.replicas.hasDiverged);
+  const areLevel = !mayCompare || (await compareReplicas(run, nodes));
 
   // An invariant may depend on work that a node which has not recovered still has to do.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
   if (run.options.system.hasFinalChecks && areAllUp) {
     await runFinalChecks(run);
   }
-  return outcome === 'converged' && isCaughtUp;
+  return outcome === 'converged' && isCaughtUp && areLevel;
 }
 
 /** Performs the final reads. Unless replicas may lag, they count as converged if all succeed. */

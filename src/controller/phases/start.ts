@@ -98,7 +98,7 @@ export function startMonitors(run: Run): void {
   if (status !== undefined && !areRolesTraced) {
     // A system's own monitor checks Raft's invariants better than polls can.
     const rules = observer?.createMonitor === undefined ? createStatusRules(run) : null;
-    run.onClose(watchRoles(cluster, run.record, rules, run.steps));
+    run.onClose(watchRoles(run, rules));
   } else {
     run.onClose(watchSteps(cluster, run.record));
   }

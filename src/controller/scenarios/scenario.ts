@@ -43,7 +43,10 @@ export interface ScenarioContext extends SystemConfig {
   readonly backend: 'docker' | 'sim';
   readonly bug: BugPreset | undefined;
   /** The user's own settings. A plan's faults must be among these nemeses, and fit this time. */
-  readonly given: Pick<Settings, 'timeLimitMs' | 'rate'> & { readonly nemeses?: readonly NemesisSpec[] | undefined };
+  readonly given: Pick<Settings, 'timeLimitMs' | 'rate'> & {
+    readonly nodeCount?: number | undefined;
+    readonly nemeses?: readonly NemesisSpec[] | undefined;
+  };
 }
 
 /** One run's turn at a scenario. */
@@ -61,6 +64,8 @@ type Settings = ValuesOf<
 /** The faults and load of one run. The user's own settings override the load. */
 export interface Plan extends Settings {
   readonly nemeses: readonly NemesisSpec[];
+  /** Replaces the system's number of nodes. Only outside swarms. */
+  readonly nodeCount?: number;
   /** The options of the transaction workloads. Only outside swarms. */
   readonly transactions?: WorkloadOptions;
 }

@@ -1,11 +1,12 @@
 // The plans of the scenarios for single runs, and for series in Docker. Real time is scarce there,
 // so their faults have fixed schedules, or follow the cluster's pace.
 
+import { nodeNames } from '../../base/node-names.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { defaultEvery } from '../../nemesis/schedule.ts';
 import { hasSchedule, type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { dependenciesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
+import { dependenciesOf, existingNodesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import { allowedFaults, allows, fitsCluster, portableFaults, withNemesisOptions } from './allowed-faults.ts';
@@ -84,6 +85,43 @@ export function partitions(turn: Turn): Plan | null {
 
   const faults = inPhases(turn, { durationMs: 60_000, nemeses: [shapes] }, consensus);
   return faults && { ...faults, rate: 200, transactions: { keys: 3, writes: 200 } };
+}
+
+/**
+ * A node returns from far behind, while readers wait on it. Meanwhile the others restart: many
+ * systems keep thousands of entries in memory for a slow follower, and only then send a snapshot.
+ */
+export function catchUp(turn: Turn): Plan | null {
+  const roundS = 15;
+  const { timeLimitMs = 60_000 } = turn.given;
+  const roundCount = Math.floor(timeLimitMs / 1000 / roundS);
+  if (roundCount === 0 || !allows(turn, 'partition')) {
+    return null;
+  }
+
+  const nodes = turn.random.shuffle(existingNodesOf(turn.system)?.names ?? nodeNames(turn.nodeCount));
+  const nemeses = Array.from({ length: roundCount }, (_, round) => {
+    const absent = nodes[round % nodes.length]!;
+    const others = nodes.filter((node) => node !== absent).join('+');
+    const at = round * roundS + 3;
+    return [
+      nemesisSpec('partition', { nodes: absent, at, for: 9 }),
+      ...(allows(turn, 'kill') ? [nemesisSpec('kill', { nodes: others, at: at + 5, for: 0.1 })] : []),
+    ];
+  }).flat();
+  return { nemeses, timeLimitMs, rate: 400, readers: { perNode: 6 } };
+}
+
+/** Without spare replicas, nothing repairs what a node has failed to store before it responded. */
+export function smallestCluster(turn: Turn): Plan | null {
+  const crashes = [
+    nemesisSpec('power', { target: 'all', call: 1, every: 'write', for: '10ms' }),
+    nemesisSpec('kill', { target: 'all', every: 'write', for: '10ms' }),
+  ];
+  const crash = crashes.find(({ name }) => allows(turn, name));
+  return crash === undefined
+    ? null
+    : { nemeses: [crash], nodeCount: turn.system.minNodes ?? turn.nodeCount, rate: 300 };
 }
 
 /** Faults, and the time that they need. */

@@ -7,6 +7,7 @@
 // change, measure with `npm run mutants`.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
+import { existingNodesOf } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { allows } from './allowed-faults.ts';
 import {
@@ -36,7 +37,7 @@ import {
   resets,
   stubErrors,
 } from './services.ts';
-import { crashes, fullSpeed, partitions, pauses, standard } from './single-runs.ts';
+import { catchUp, crashes, fullSpeed, partitions, pauses, smallestCluster, standard } from './single-runs.ts';
 
 const slowApplication = underSteadyLoad(
   30,
@@ -103,6 +104,22 @@ export const scenarios: readonly Scenario[] = [
     applies: isUntunedInDocker,
     weight: 1,
     plan: partitions,
+  },
+  {
+    name: 'catch-up',
+    summary: 'each node in turn falls far behind while the others restart, and returns to many readers',
+    mode: 'single',
+    applies: (context) => isUntunedInDocker(context) && isReplicated(context),
+    weight: 1,
+    plan: catchUp,
+  },
+  {
+    name: 'smallest-cluster',
+    summary: 'as few nodes as the system allows, which crash at one disk call after another',
+    mode: 'single',
+    applies: (context) => isUntunedInDocker(context) && mayShrinkCluster(context),
+    weight: 1,
+    plan: smallestCluster,
   },
 
   // Swarms with `--bug`. Random faults would rarely trigger some of the planted bugs.
@@ -421,6 +438,12 @@ function snapshotsEvery(entries: string): NonNullable<Scenario['systemOptions']>
 
 function isUntunedInDocker({ backend, system }: ScenarioContext): boolean {
   return backend === 'docker' && system.tuning?.defaults === undefined;
+}
+
+function mayShrinkCluster({ system, given, nodeCount }: ScenarioContext): boolean {
+  return (
+    (system.minNodes ?? nodeCount) < nodeCount && given.nodeCount === undefined && existingNodesOf(system) === null
+  );
 }
 
 /** The requests of a service cost too much CPU time for a high rate. */

@@ -70,9 +70,8 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   // What is tested: the system with its options, on these nodes, under this workload.
   const context = scenarioContext(request, 'single');
   const { bug, options } = context;
-  const nodes = nodesOf(request);
   const workload = request.workload?.definition ?? (bug ? getWorkload(bug.workload) : defaultWorkload(system));
-  const machines = [...nodes, ...dependenciesOf(system).keys()];
+  const machines = [...nodesOf(request), ...dependenciesOf(system).keys()];
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
 
   // How it is tested: the faults and the load.
@@ -80,6 +79,7 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   const plan = chosenNemeses === undefined ? planTurn(slotOf(context, seed), context) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
+  const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
   const plain = withDefaults(plainOptions, values);
   const { defaults } = system.tuning ?? {};
   const opTimeoutMs = defaultOpTimeoutMsOf(context);
@@ -303,7 +303,12 @@ function systemSpec(
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
   const existing = existingNodesOf(system);
   if (backend === 'sim' || existing === null) {
-    return nodeNames(nodeCount ?? system.nodes ?? defaultNodeCount);
+    const count = nodeCount ?? system.nodes ?? defaultNodeCount;
+    if (count < (system.minNodes ?? 1)) {
+      const remedy = `Use --nodes ${system.minNodes} or more.`;
+      throw new UsageError('bad-option', `--nodes ${count}: the system's minNodes is ${system.minNodes}`, { remedy });
+    }
+    return nodeNames(count);
   }
 
   const { kind, group, names } = existing;

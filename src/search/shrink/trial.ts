@@ -89,7 +89,7 @@ function needsFullTimeouts(task: TrialTask, results: Results, history: readonly 
   if (skipConfirmation || !hasFailure(results, failure)) {
     return false;
   }
-  const shortensFinalChecks = shortensConvergence && failure === 'final-check';
+  const shortensFinalChecks = shortensConvergence && (failure === 'final-check' || failure === 'diverged');
   return timedOutEarly || shortensFinalChecks || shortensRecovery(task);
 }
 

@@ -244,10 +244,16 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
     ready: ready && bindMethods(ready, run),
     finalChecks: finalChecks && bindMethods(finalChecks, run),
     actions: actions && bindMethods(actions, run),
-    ...bindMethods({ status, version }, run),
+    status: status && bindStatus(status, run),
+    ...bindMethods({ version }, run),
   };
   // The result is spread over the definition, so what the module lacks must stay absent.
   return Object.fromEntries(Object.entries(bound).filter(([, value]) => value !== undefined));
+}
+
+/** A status may have a function of its own, for a digest. */
+function bindStatus(status: NonNullable<SystemDefinition['status']>, run: RunInProcess): typeof status {
+  return (...args) => run(async () => bindMethods({ ...(await status(...args)) }, run));
 }
 
 /** Returns a proxy for an object whose methods execute inside a simulated process. */

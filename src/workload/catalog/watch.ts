@@ -6,7 +6,7 @@
 // that may have ended the subscription.
 
 import { getOrCreate } from '../../base/multimap.ts';
-import type { Deadline } from '../../base/ports/clock.ts';
+import { type Deadline, nowMs } from '../../base/ports/clock.ts';
 import { isNumber, isTexts, recordOf } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { checkWatch, isWatchResponse, type WatchEvent, type WatchResponse } from '../../checker/log/watch.ts';
@@ -75,8 +75,18 @@ const events: Invocation = { f: 'events' };
 const groups = ['a.', 'b.'];
 /** Compactions keep at most this many revisions, so that they overtake slow watchers. */
 const maxKeptRevisions = 20;
+/**
+ * Clients compact only at the start of each period. A compaction cancels the watchers that are
+ * behind, which would hide what else the server might have sent them.
+ */
+const compactionPeriodMs = 60_000;
+const compactingMs = 15_000;
+/** Half of the clients keep a watch for up to this long, so that it lives through whole faults. */
+const maxWatchMs = 30_000;
 
 interface Watcher {
+  /** When its client replaces it with another. */
+  readonly endMs: number;
   readonly prefix: string;
   /** The node of its subscription, or null if that broke. */
   node: string | null;
@@ -92,6 +102,9 @@ class WatchRun implements WorkloadRun {
   readonly #watchers = new Map<number, Watcher>();
   /** By node. */
   readonly #scans = new Map<string, LogScan>();
+  /** By client number. */
+  readonly #keepsWatches = new Map<number, boolean>();
+  #firstCompactionMs: number | undefined;
   #lastValue = 0;
   /**
    * The lowest revision of a change that a response has shown. No watch starts below it, because an
@@ -118,7 +131,9 @@ class WatchRun implements WorkloadRun {
     if (this.#last === 0) {
       return 'pending';
     }
-    if (random.fraction() < 0.1) {
+    const keepsWatches = getOrCreate(this.#keepsWatches, number, () => this.#keepsWatches.size % 2 === 1);
+    const isDue = nowMs(this.#context.clock) >= (this.#watchers.get(number)?.endMs ?? 0);
+    if (keepsWatches ? isDue : random.fraction() < 0.1) {
       this.#watchers.delete(number);
     }
 
@@ -146,7 +161,7 @@ class WatchRun implements WorkloadRun {
 
     if (f === 'compact') {
       this.#canCompact = error?.code !== 'not-supported';
-      this.#compacted = type === 'fail' ? this.#compacted : Number(invocation.value);
+      this.#compacted = type === 'fail' ? this.#compacted : Math.max(this.#compacted, Number(invocation.value));
     } else if (f === 'events' && type === 'ok') {
       this.#receive(watcher, value as readonly WatchResponse[]);
     } else if (f === 'update' && type === 'ok') {
@@ -179,7 +194,10 @@ class WatchRun implements WorkloadRun {
 
   #compact(): Invocation | 'pending' {
     const revision = this.#last - this.#context.random.integer(0, maxKeptRevisions - 1);
-    if (!this.#canCompact || revision <= this.#oldest) {
+    const timeMs = nowMs(this.#context.clock);
+    this.#firstCompactionMs ??= timeMs;
+    const isPaused = (timeMs - this.#firstCompactionMs) % compactionPeriodMs > compactingMs;
+    if (!this.#canCompact || isPaused || revision <= this.#oldest) {
       return 'pending';
     }
     this.#canCompact = false;
@@ -187,20 +205,31 @@ class WatchRun implements WorkloadRun {
   }
 
   #createWatcher(): Watcher {
-    const { random, keyPrefix } = this.#context;
+    const { random, keyPrefix, clock } = this.#context;
     const starts = {
       compacted: Math.max(this.#first, this.#oldest - 1),
       oldest: this.#oldest,
       old: random.integer(this.#oldest, this.#last),
       current: this.#last + 1,
-      future: this.#last + random.integer(2, 10),
+      future: this.#last + random.integer(2, random.pick([10, 100, 1000])),
     };
-    return { prefix: keyPrefix + random.pick(['', ...groups]), node: null, next: random.pick(Object.values(starts)) };
+    const endMs = nowMs(clock) + random.integer(0, maxWatchMs);
+    return {
+      endMs,
+      prefix: keyPrefix + random.pick(['', ...groups]),
+      node: null,
+      next: random.pick(Object.values(starts)),
+    };
   }
 
   #receive(watcher: Watcher | undefined, responses: readonly WatchResponse[]): void {
     for (const [revision] of eventsOf(responses)) {
       this.#noteChange(revision);
+    }
+    // An operator may have compacted.
+    const last = responses.at(-1);
+    if (last !== undefined && 'compacted' in last) {
+      this.#compacted = Math.max(this.#compacted, Math.min(last.compacted, this.#last));
     }
     if (watcher !== undefined) {
       watcher.next = revisionAfter(watcher.next, responses);

@@ -131,9 +131,11 @@ class Store extends Simulation {
     }
     flush();
 
-    // For a watch that starts in the future, this is below the cursor.
-    const reached = Math.min(this.#revision, watcher.cursor - 1);
-    return reached > 0 && this.chance(0.3) ? [...responses, { progress: this.mutateNumber(reached, 1) }] : responses;
+    // A watch that starts in the future gets no progress yet.
+    const reached = watcher.cursor - 1;
+    return reached > 0 && reached <= this.#revision && this.chance(0.3)
+      ? [...responses, { progress: this.mutateNumber(reached, 1) }]
+      : responses;
   }
 
   #mutateEvents(events: readonly WatchEvent[]): WatchEvent[] {

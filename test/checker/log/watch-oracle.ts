@@ -42,7 +42,7 @@ class Store {
         this.#update(call);
       } else if (f === 'watch' && call.outcome === 'ok') {
         const { from, prefix = '' } = value as { from: number; prefix?: string };
-        subscriptions.set(process, { prefix, cursor: from, latest: 0 });
+        subscriptions.set(process, { prefix, cursor: from, latest: from - 1 });
       } else if (f === 'events' && call.outcome === 'ok') {
         this.#events(call, subscriptions.get(process)!);
       }

@@ -129,6 +129,8 @@ const systems = [
   styled('followers', 'bad-stuck', 'broadcast'),
   styled('followers', 'ok-slow', 'unique-ids'),
   styled('followers', 'bad-stuck', 'unique-ids'),
+  styled('followers', 'bad-digest', 'unique-ids'),
+  styled('followers', 'bad-unapplied', 'unique-ids'),
   styled('files', 'ok-plain', 'set'),
   styled('files', 'bad-no-sync', 'set'),
   styled('journal', 'ok-plain', 'set'),

@@ -26,6 +26,7 @@ const shortLoad = '--rate 30 --time-limit 10';
 const mongodb = { system: 'MongoDB 4.2.6', module: 'systems/mongodb.ts', options: { version: '4.2.6' } };
 const postgres = { module: 'systems/postgres.ts', workload: 'append' };
 const etcd = { module: 'systems/etcd.ts', nodes: 3 };
+const etcdLocks = { ...etcd, module: 'systems/etcd-locks.ts' };
 const notes = {
   module: 'examples/services/notes/system.ts',
   workload: 'examples/services/notes/workload.ts',
@@ -224,7 +225,7 @@ export const rows = [
     settings: '--nemesis power:target=all:at=5:for=1 --time-limit 35',
   },
   {
-    ...etcd,
+    ...etcdLocks,
     name: 'etcd-lock',
     system: 'etcd 3.4.3',
     anomaly: 'A client whose lease expired while it waited gets a lock that another one holds.',
@@ -239,7 +240,7 @@ export const rows = [
     scenario: 2,
   },
   {
-    ...etcd,
+    ...etcdLocks,
     name: 'etcd-lease',
     system: 'etcd 3.4.23',
     anomaly: 'Writes under a lock are lost, because its lease expires while the owner continues.',

@@ -1,6 +1,9 @@
 // A log in the memory of a fixed leader, n1. Followers forward writes to it, and copy its log.
 // With STYLE=ok-slow, n3 applies each entry a minute late, which is twice the convergence timeout,
 // except that it applies one every 5 s. With STYLE=bad-stuck, n3 stops for good after 20 entries.
+// Two styles concern only the state of n3, which no client reads: with STYLE=bad-digest it has a
+// wrong entry, and with STYLE=bad-unapplied it stops growing while the commit index goes on.
+import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { serve } from './serve.js';
 
@@ -29,7 +32,16 @@ async function follow() {
   }
 }
 
+function applied() {
+  const state = log.slice(0, style === 'bad-unapplied' ? Math.min(20, commitIndex) : commitIndex);
+  if (style === 'bad-digest') {
+    state.fill('wrong', 20, 21);
+  }
+  return { index: state.length, digest: createHash('sha256').update(state.join()).digest('hex').slice(0, 8) };
+}
+
 serve({
+  applied,
   append: (message) => (isLeader ? commitUpTo(log.push(message)) : callLeader('append', message)),
   entriesAfter: (index) => log.slice(index),
   deliveries: (from) => ({ boot: 1, messages: log.slice(from - 1, Math.min(commitIndex, from - 1 + pageSize)) }),

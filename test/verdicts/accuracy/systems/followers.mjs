@@ -8,7 +8,7 @@ export default defineSystem({
   environment: ({ name }, { nodes, options }) => ({ STYLE: options.style, NAME: name, LEADER: nodes[0].host }),
   nodes: 3,
   survives: ['partition', 'pause'],
-  status: (node) => method(node, 'status')(),
+  status: async (node) => ({ ...(await method(node, 'status')()), applied: method(node, 'applied') }),
   clients: {
     broadcast: (node) => ({ broadcast: method(node, 'append'), deliveries: method(node, 'deliveries') }),
     // No response to this client depends on a follower's own log.

@@ -1,0 +1,68 @@
+// Whether the replicas hold the same state, according to the digests in their `status`. Clients may
+// never notice that they do not, for example if each of their reads goes to the leader.
+
+import { eventsOf, type HarnessEvent, lastEvent } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import { inconclusiveWaits } from '../invariants/convergence.ts';
+import { type CheckerResult, formatList } from '../verdict.ts';
+
+type Indexes = Readonly<Record<string, number>>;
+
+/**
+ * Reports a `diverged` anomaly if two digests differ at the same index, or if the nodes stay at
+ * different indexes after the load. Returns null if the history has no digests.
+ */
+export function checkReplicas(history: readonly Operation[]): CheckerResult | null {
+  const divergence = lastEvent(history, 'divergence');
+  if (divergence !== undefined) {
+    return reportDivergence(divergence, lastEvent(history, 'replicas')?.value.indexes ?? {});
+  }
+  // There is one comparison before the final restart, and one after it.
+  const results = eventsOf(history, 'replicas').map(checkAtRest);
+  const firstThatIs = (verdict: CheckerResult['valid']) => results.find(({ valid }) => valid === verdict);
+  return firstThatIs(false) ?? firstThatIs('unknown') ?? results.at(-1) ?? null;
+}
+
+function reportDivergence({ index, value }: HarnessEvent<'divergence'>, finalIndexes: Indexes): CheckerResult {
+  const [first, second] = value.reports;
+  const other = first.node === second.node ? 'it had' : `${first.node} has`;
+  const reason = `at index ${value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}`;
+  const ending = new Set(Object.values(finalIndexes)).size > 1 ? `; the run ended with ${formatIndexes(finalIndexes)}` : '';
+  return diverged(reason + ending, index, [...new Set([second.node, first.node])]);
+}
+
+function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult {
+  const { outcome, timeoutMs, indexes, uncompared, errors } = value;
+  const nodes = Object.keys(indexes).sort();
+  const positions = formatIndexes(indexes);
+
+  if (errors.length > 0) {
+    return { valid: 'unknown', reason: errors.join('; '), anomalies: [] };
+  }
+  const excuse = inconclusiveWaits[outcome];
+  if (excuse !== undefined) {
+    return { valid: 'unknown', reason: `the replicas are apart, with ${positions}: ${excuse}`, anomalies: [] };
+  }
+  if (outcome === 'timeout') {
+    return diverged(`without faults or load, they stayed apart for ${timeoutMs / 1000} s: ${positions}`, index, nodes);
+  }
+  if (uncompared.length > 0) {
+    const reason = `${formatList(uncompared)} kept applying, and never reported the same index as another node in the end`;
+    return { valid: 'unknown', reason, anomalies: [] };
+  }
+
+  const reason =
+    nodes.length === 1
+      ? `${nodes[0]} never had two digests at one index`
+      : `${formatList(nodes)} had equal digests at equal indexes, also in the end`;
+  return { valid: true, reason, anomalies: [] };
+}
+
+function formatIndexes(indexes: Indexes): string {
+  return formatList(Object.entries(indexes).map(([node, index]) => `${node} at index ${index}`).sort());
+}
+
+function diverged(reason: string, operation: number, nodes: readonly string[]): CheckerResult {
+  const sentence = `The replicas have diverged: ${reason}.`;
+  return { valid: false, reason: sentence, anomalies: [{ kind: 'diverged', sentence, operations: [operation], nodes }] };
+}

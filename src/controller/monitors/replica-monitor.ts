@@ -1,0 +1,110 @@
+import { stringify } from '../../base/stringify.ts';
+import { recordOf } from '../../base/value-checks.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { awaitResponse, type ReportedStatus } from '../../cluster/status.ts';
+import { recordEvent } from '../../history/events.ts';
+import type { RecordOperation } from '../../history/operation.ts';
+import type { AppliedState } from '../../system/node-status.ts';
+
+const intervalMs = 1000;
+/** The pause after a digest as a multiple of its duration, to bound the load of a large state. */
+const pausePerLatency = 20;
+const digestTimeoutMs = 10_000;
+
+/**
+ * Compares the digests that nodes report in `status`, and records the first two that differ at the
+ * same index. It does so throughout the run, because a snapshot may later erase a divergence.
+ */
+export class ReplicaMonitor {
+  readonly #cluster: Cluster;
+  readonly #record: RecordOperation;
+  /** The first report of each index. */
+  readonly #reports = new Map<number, { readonly node: string; readonly digest: string }>();
+  readonly #dueMs = new Map<string, number>();
+  /** For each node, the highest index at which its digest has equalled that of another node. */
+  readonly agreedIndexes = new Map<string, number>();
+  /** For each node, why its latest digest is missing. */
+  readonly errors = new Map<string, string>();
+  #isUsed = false;
+  #hasDiverged = false;
+  #isStopped = false;
+
+  constructor(cluster: Cluster, record: RecordOperation) {
+    this.#cluster = cluster;
+    this.#record = record;
+  }
+
+  /** Whether the system reports digests. */
+  get isUsed(): boolean {
+    return this.#isUsed;
+  }
+
+  get hasDiverged(): boolean {
+    return this.#hasDiverged;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Takes the result of a routine poll. */
+  observe(status: ReportedStatus): void {
+    const { node, applied } = status;
+    const nowMs = () => this.#cluster.clock.nowNs() / 1e6;
+    const startMs = nowMs();
+    if (applied === undefined || (typeof applied === 'function' && startMs < (this.#dueMs.get(node) ?? 0))) {
+      return;
+    }
+
+    this.#dueMs.set(node, Number.POSITIVE_INFINITY);
+    void this.compare(status).then(() => {
+      // All nodes are due on the full second, so that they are likely to be at the same index.
+      const restedMs = nowMs() + Math.min(digestTimeoutMs, pausePerLatency * (nowMs() - startMs));
+      this.#dueMs.set(node, (Math.floor(restedMs / intervalMs) + 1) * intervalMs);
+    });
+  }
+
+  /** Resolves to the node's applied index, or to null if it reports none. Never rejects. */
+  async compare({ node, applied }: ReportedStatus): Promise<number | null> {
+    if (applied === undefined) {
+      return null;
+    }
+    this.#isUsed = true;
+    try {
+      const state = parseApplied(
+        typeof applied === 'function' ? await awaitResponse(this.#cluster, digestTimeoutMs, applied()) : applied,
+      );
+      this.errors.delete(node);
+      this.#add(node, state);
+      return state.index;
+    } catch (error) {
+      this.errors.set(node, String(error));
+      return null;
+    }
+  }
+
+  #add(node: string, { index, digest }: AppliedState): void {
+    if (this.#hasDiverged || this.#isStopped) {
+      return;
+    }
+    const first = this.#reports.get(index);
+    if (first === undefined) {
+      this.#reports.set(index, { node, digest });
+    } else if (first.digest !== digest) {
+      this.#hasDiverged = true;
+      recordEvent(this.#record, 'divergence', { index, reports: [first, { node, digest }] });
+    } else if (first.node !== node) {
+      for (const agreeing of [first.node, node]) {
+        this.agreedIndexes.set(agreeing, Math.max(index, this.agreedIndexes.get(agreeing) ?? 0));
+      }
+    }
+  }
+}
+
+function parseApplied(state: unknown): AppliedState {
+  const { index, digest } = recordOf(state);
+  if (typeof index !== 'number' || !Number.isSafeInteger(index) || typeof digest !== 'string') {
+    throw new Error(`expected { index: an integer, digest: a string } as \`applied\`, found ${stringify(state)}`);
+  }
+  return { index, digest };
+}
