@@ -1,4 +1,5 @@
 import { isFind } from '../case.mjs';
+import { etcdSection } from '../etcd/section.mjs';
 import { commandOf, defaultSeeds, findingDefault, optionArgs } from './cases.mjs';
 
 /** The result of a search by hand for three open bugs. Its runs are not stored. */
@@ -54,6 +55,8 @@ ${found.length} anomalies of ${systems.size} systems, each found by one command.
 - **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control is valid. The scenarios were tuned on most rows, but not on those marked "kept apart" (found: ${apart.filter((row) => byDefault.includes(row)).length} of ${apart.length}). Several modules shorten failure detection to seconds, so that short faults have an effect.
 
 ${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
+
+${etcdSection()}
 
 ## Commands
 
