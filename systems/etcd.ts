@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import {
-  type ClusterInfo,
   defineSystem,
   type ImageSource,
   type ListClient,
@@ -84,9 +83,23 @@ export default defineSystem({
     },
   },
 
-  survives: ['partition', 'kill', 'pause', 'power', 'disk:fault=slow', 'clock:fault=jump', 'transfer', 'membership', 'upgrade'],
+  survives: [
+    'partition',
+    'kill',
+    'pause',
+    'power',
+    'disk:fault=slow',
+    'clock:fault=jump',
+    'transfer',
+    'membership',
+    'upgrade',
+  ],
   guarantees: () => ({ register: 'global-versions' }),
-  clients: { register: registerClient, append: appendClient, watch: watchClient },
+  clients: {
+    register: (node, { options }) => registerClient(node, options.reads === 'serializable'),
+    append: appendClient,
+    watch: watchClient,
+  },
 });
 
 function imageOf(version: string): ImageSource {
@@ -152,9 +165,9 @@ function peerUrl({ host }: NodeDescriptor): string {
 
 // Registers and transactions
 
-function registerClient(node: TestedNode, { options }: ClusterInfo): RegisterClient {
+function registerClient(node: TestedNode, serializable: boolean): RegisterClient {
   return {
-    read: (key) => read<number>(node, key, options['reads'] === 'serializable'),
+    read: (key) => read<number>(node, key, serializable),
     write: async (key, value) => {
       const { header } = await node.post<Response>('/v3/kv/put', put(key, value).request_put);
       return { version: header.revision };
@@ -172,7 +185,10 @@ function appendClient(node: TestedNode): ListClient {
   return {
     transact: async (operations) => {
       const keys = [...new Set(operations.map(([, key]) => key))];
-      const { responses } = await transact(node, keys.map((key) => ({ request_range: { key: encode(key) } })));
+      const { responses } = await transact(
+        node,
+        keys.map((key) => ({ request_range: { key: encode(key) } })),
+      );
       const stored = new Map(keys.map((key, index) => [key, responses[index]?.response_range?.kvs?.[0]]));
 
       const changed = new Map<string, number[]>();
@@ -187,7 +203,11 @@ function appendClient(node: TestedNode): ListClient {
       });
 
       const writes = [...changed].map(([key, list]) => put(key, list));
-      const compare = [...stored].map(([key, kv]) => ({ key: encode(key), target: 'MOD', mod_revision: kv?.mod_revision ?? 0 }));
+      const compare = [...stored].map(([key, kv]) => ({
+        key: encode(key),
+        target: 'MOD',
+        mod_revision: kv?.mod_revision ?? 0,
+      }));
       if (writes.length > 0 && !(await transact(node, writes, compare)).succeeded) {
         throw new Refused('another transaction has changed a key', 'conflict');
       }
@@ -274,7 +294,9 @@ class WatchStream {
         return;
       }
       if (result.events !== undefined) {
-        this.#responses.push({ events: result.events.map(({ kv }) => [Number(kv.mod_revision), decode(kv.key), parse(kv)]) });
+        this.#responses.push({
+          events: result.events.map(({ kv }) => [Number(kv.mod_revision), decode(kv.key), parse(kv)]),
+        });
       } else if (result.created) {
         isCreated = true;
       } else if (isCreated) {

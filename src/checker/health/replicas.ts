@@ -27,7 +27,8 @@ function reportDivergence({ index, value }: HarnessEvent<'divergence'>, finalInd
   const [first, second] = value.reports;
   const other = first.node === second.node ? 'it had' : `${first.node} has`;
   const reason = `at index ${value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}`;
-  const ending = new Set(Object.values(finalIndexes)).size > 1 ? `; the run ended with ${formatIndexes(finalIndexes)}` : '';
+  const ending =
+    new Set(Object.values(finalIndexes)).size > 1 ? `; the run ended with ${formatIndexes(finalIndexes)}` : '';
   return diverged(reason + ending, index, [...new Set([second.node, first.node])]);
 }
 
@@ -59,10 +60,18 @@ function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult 
 }
 
 function formatIndexes(indexes: Indexes): string {
-  return formatList(Object.entries(indexes).map(([node, index]) => `${node} at index ${index}`).sort());
+  return formatList(
+    Object.entries(indexes)
+      .map(([node, index]) => `${node} at index ${index}`)
+      .sort(),
+  );
 }
 
 function diverged(reason: string, operation: number, nodes: readonly string[]): CheckerResult {
   const sentence = `The replicas have diverged: ${reason}.`;
-  return { valid: false, reason: sentence, anomalies: [{ kind: 'diverged', sentence, operations: [operation], nodes }] };
+  return {
+    valid: false,
+    reason: sentence,
+    anomalies: [{ kind: 'diverged', sentence, operations: [operation], nodes }],
+  };
 }

@@ -153,7 +153,8 @@ export async function compareReplicas(run: Run, nodes: readonly string[]): Promi
     return { missing: replicas.hasDiverged ? 0 : missing, progress: -missing };
   });
 
-  const findUncompared = () => nodes.filter((node) => nodes.length > 1 && (replicas.agreedIndexes.get(node) ?? -1) < goal);
+  const findUncompared = () =>
+    nodes.filter((node) => nodes.length > 1 && (replicas.agreedIndexes.get(node) ?? -1) < goal);
   const mayAgree = outcome === 'converged' && !replicas.hasDiverged;
   for (let round = 0; mayAgree && findUncompared().length > 0 && round < maxDigestRounds; round++) {
     await Promise.all(nodes.map(poll));

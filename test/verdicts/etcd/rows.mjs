@@ -28,7 +28,12 @@ export const rows = [
     find: signatures.lostOnSingleNode,
     lacking: 'A crash just before the log is written.',
   },
-  { issue: 14571, title: 'Enabling authentication leads to inconsistency', fixedIn: '3.5.6', lacking: 'The module has no users and roles.' },
+  {
+    issue: 14571,
+    title: 'Enabling authentication leads to inconsistency',
+    fixedIn: '3.5.6',
+    lacking: 'The module has no users and roles.',
+  },
   {
     issue: 14685,
     title: 'Inconsistent revision after a crash in defragmentation',
@@ -90,7 +95,8 @@ export const rows = [
     issue: 19179,
     title: 'A watch misses a delete after a crash in compaction',
     fixedIn: '3.5.18',
-    signature: 'a watch misses a delete at the revision of a compaction, on a node that has crashed since, although #18089 is fixed',
+    signature:
+      'a watch misses a delete at the revision of a compaction, on a node that has crashed since, although #18089 is fixed',
     find: signatures.droppedDeleteAfterCrash,
     versions: ['3.5.17'],
     lacking: "A crash between the batches that remove a key's last put and reach its delete.",

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 
 export function loadRun(folder) {
   const readText = (...path) => readFileSync(join(folder, ...path), 'utf8');
-  const history = readText('history.jsonl').trim().split('\n').map((line) => JSON.parse(line));
+  const history = readText('history.jsonl')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
   const { anomalies, checkers } = JSON.parse(readText('results.json'));
   const nodeCount = new Set(history.flatMap(({ node }) => node ?? [])).size;
   // Once a node has lost or repeated a write, its watchers can show anything.
@@ -39,7 +42,9 @@ function watchesOf(history) {
       watches.push({ ...value, node, messages: [] });
       latest.set(process, watches.at(-1));
     } else if (type === 'ok' && f === 'events') {
-      const messages = value.flatMap((response) => response.events?.map(([revision, key]) => ({ revision, key })) ?? response);
+      const messages = value.flatMap(
+        (response) => response.events?.map(([revision, key]) => ({ revision, key })) ?? response,
+      );
       latest.get(process).messages.push(...messages.map((message) => ({ ...message, index })));
     }
   }
@@ -62,24 +67,36 @@ function findMessage({ watches }, describe) {
 const hasInstalledSnapshot = (run, node) => run.logOf(node).includes('restored mvcc store');
 
 export const earlyProgress = (run) =>
-  findMessage(run, ({ revision }, { from }, { progress }) => revision >= from && revision <= progress && `got progress ${progress}, and then revision ${revision}`);
+  findMessage(
+    run,
+    ({ revision }, { from }, { progress }) =>
+      revision >= from && revision <= progress && `got progress ${progress}, and then revision ${revision}`,
+  );
 
 export const progressBeforeStart = (run) =>
   findMessage(run, ({ progress }, { from }) => progress < from - 1 && `got progress ${progress}`);
 
 export const eventBeforeStart = (run) =>
-  findMessage(run, ({ revision }, { from, node }) => revision < from && hasInstalledSnapshot(run, node) && `got revision ${revision}`);
+  findMessage(
+    run,
+    ({ revision }, { from, node }) => revision < from && hasInstalledSnapshot(run, node) && `got revision ${revision}`,
+  );
 
 export const repeatedEvents = (run) =>
   findMessage(run, ({ revision }, { from, node }, previous) => {
     const isRepeated = revision >= from && revision < previous.revision;
-    return isRepeated && hasInstalledSnapshot(run, node) && `went back from revision ${previous.revision} to ${revision}`;
+    return (
+      isRepeated && hasInstalledSnapshot(run, node) && `went back from revision ${previous.revision} to ${revision}`
+    );
   });
 
-export const droppedDelete = (run) => findDroppedDelete(run, (_, { index }) => !run.crashes.some((crash) => crash.index < index));
+export const droppedDelete = (run) =>
+  findDroppedDelete(run, (_, { index }) => !run.crashes.some((crash) => crash.index < index));
 
 export const droppedDeleteAfterCrash = (run) =>
-  findDroppedDelete(run, ({ node }, { index }) => run.crashes.some((crash) => crash.node === node && crash.index < index));
+  findDroppedDelete(run, ({ node }, { index }) =>
+    run.crashes.some((crash) => crash.node === node && crash.index < index),
+  );
 
 function findDroppedDelete(run, isEligible) {
   const compacted = new Set([
@@ -87,7 +104,11 @@ function findDroppedDelete(run, isEligible) {
     ...run.watches.map(({ messages }) => messages.at(-1)?.compacted),
   ]);
   const updates = run.history.filter(({ type, f }) => type === 'ok' && f === 'update');
-  const changesAt = new Map(updates.map(({ value }) => [value.revision, Object.entries(value.changes)]).filter(([, changes]) => changes.length > 0));
+  const changesAt = new Map(
+    updates
+      .map(({ value }) => [value.revision, Object.entries(value.changes)])
+      .filter(([, changes]) => changes.length > 0),
+  );
 
   return findMessage(run, (message, watch) => {
     const { from, prefix, messages } = watch;
@@ -153,6 +174,8 @@ export function unexpectedPage({ anomalies }) {
 
 export function staleAfterPause({ anomalies, history }) {
   const wasPaused = (node) => history.some(({ f, value }) => f === 'start-pause' && value.hit?.includes(node));
-  const stale = anomalies.find(({ kind, operations }) => kind === 'stale-read' && operations.some((index) => wasPaused(history[index].node)));
+  const stale = anomalies.find(
+    ({ kind, operations }) => kind === 'stale-read' && operations.some((index) => wasPaused(history[index].node)),
+  );
   return anomalies.some(({ kind }) => kind === 'diverged') ? undefined : stale?.sentence;
 }

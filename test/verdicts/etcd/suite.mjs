@@ -73,7 +73,9 @@ function finish() {
 
 function findFiles(folder, name) {
   const paths = existsSync(folder) ? readdirSync(folder, { recursive: true }) : [];
-  return paths.filter((path) => path.endsWith(`/${name}`) && !path.includes('latest')).map((path) => join(folder, path));
+  return paths
+    .filter((path) => path.endsWith(`/${name}`) && !path.includes('latest'))
+    .map((path) => join(folder, path));
 }
 
 function readJson(file) {
