@@ -6,6 +6,9 @@
 # Each line of standard input is a request, and gets a one-line response:
 #   rules RULE ...           replaces all rules. See Agent::DiskRules.
 #   stop NUMBER              blocks the call with this number, counted from 1, and all later ones. 0 unblocks them.
+#   watch ID [BREAKPOINT]    records events, or holds all disk calls and output from a breakpoint on. See Agent::Watch.
+#   events ID                prints that watch's new events, separated by tabs.
+#   unwatch ID               ends the watch, and lets the calls go on that it has held.
 #   halt                     blocks all further calls, because the power is about to fail.
 #   rest                     removes all faults, and lets calls pass unrecorded until the next `rules`.
 #   lose data|all            rolls back unsynced writes, but may leave a torn one. The node must have exited. `data` spares the image's own files,
@@ -26,12 +29,13 @@ use lib "$FindBin::Bin/lib";
 use Agent::BitFlip;
 use Agent::Clock;
 use Agent::DataFiles qw(is_in_data_directory spared_files);
-use Agent::DiskCall qw(file_of kind_of write_of);
+use Agent::DiskCall qw(file_of is_output kind_of lines_of write_of);
 use Agent::DiskRules qw(apply_rules);
 use Agent::EventLoop qw(serve_requests wait_readable);
 use Agent::Seccomp;
 use Agent::Syscall qw(make_syscall);
 use Agent::UndoLog;
+use Agent::Watch;
 
 use constant LAUNCHER_POLL_S => 0.01;
 
@@ -54,6 +58,8 @@ my (@rules, $is_idle);
 # The delayed calls, each as { due, finish }.
 my @delayed;
 my (@blocked, $calls_until_block, $blocked_at);
+# The watches by ID, and the calls that wait because one has reached its breakpoint.
+my (%watches, @held);
 
 sub attach_to_launcher {
   $seccomp = Agent::Seccomp->attach or return;
@@ -76,14 +82,57 @@ sub handle_call {
   my ($call) = @_;
   my $kind = kind_of($call) or return $seccomp->respond($call, $clock->intercept($call));
   return $seccomp->respond($call) if $is_idle;
+  return handle_output($call)     if is_output($call);
   my ($path, $link) = file_of($call);
   return $seccomp->respond($call) if !defined $path || $path =~ $not_on_disk;
+  return                          if hold($call, ($kind eq 'fdatasync' ? 'sync' : $kind) . " $path");
 
   $counters{operations}++;
   $blocked_at //= "$kind of $path" if $calls_until_block && --$calls_until_block == 0;
   if (defined $blocked_at) { push @blocked, $call }
   else                     { inject_faults($call, $kind, $link) }
   return;
+}
+
+# Disk faults never affect a node's output.
+sub handle_output {
+  my ($call) = @_;
+  return if %watches && hold($call, map { "log $_" } lines_of($call));
+  $seccomp->respond($call);
+  return notify_watches('after', $call);
+}
+
+# Shows a call's events to the watches. Holds the call and returns true if the node is then at a breakpoint.
+sub hold {
+  my ($call, @events) = @_;
+  return 0 if !%watches;
+  if (!$call->{events}) {
+    $call->{events} = [map { tr/\t\r\n/ /r } @events];
+    notify_watches('before', $call);
+  }
+  return 0 if none { $_->{is_reached} } values %watches;
+  return push @held, $call;
+}
+
+sub notify_watches {
+  my ($when, $call) = @_;
+  for my $watch (values %watches) {
+    $watch->observe($when, $_) for @{ $call->{events} // [] };
+  }
+  return;
+}
+
+sub start_watch {
+  my ($id, @breakpoint) = @_;
+  $watches{$id} = Agent::Watch->new(@breakpoint);
+  return 'done';
+}
+
+sub end_watches {
+  my @ids = @_;
+  delete @watches{@ids};
+  handle_call($_) for splice @held;
+  return 'done';
 }
 
 sub inject_faults {
@@ -103,6 +152,7 @@ sub inject_faults {
       record_write($write, $link) if $write;
       $seccomp->respond($call, $is_sync ? perform_sync($call->{name}, $link) : ());
     }
+    notify_watches('after', $call);
     my $counter = $delay ? 'slowed' : $is_sync && !$errno && 'normal_syncs' or return;
     $counters{$counter}++;
     $counters{"${counter}_s"} += time - $start;
@@ -169,6 +219,7 @@ sub block_all {
 }
 
 sub become_idle {
+  end_watches(keys %watches);
   $_->restore for delete @bit_flips{ keys %bit_flips };
   $_->{finish}->() for splice @delayed;
   block_from(0);
@@ -210,6 +261,9 @@ sub restore_bit {
 my %handlers = (
   'rules'     => \&set_rules,
   'stop'      => \&block_from,
+  'watch'     => \&start_watch,
+  'events'    => sub { join "\t", map { $_->take_events } $watches{ $_[0] } // () },
+  'unwatch'   => \&end_watches,
   'halt'      => \&block_all,
   'rest'      => \&become_idle,
   'lose'      => \&lose_unsynced_writes,
@@ -235,7 +289,8 @@ while (1) {
   # The listener stays open. Otherwise the calls of children that are about to be killed would fail, and they would report a broken disk.
   if ($has_exited) {
     ($previous_seccomp, $seccomp) = ($seccomp, undef);
-    @delayed = @blocked = ();
+    @delayed = @blocked = @held = ();
+    $_->disarm for values %watches;
   }
   elsif ($has_call) {
     handle_call($_) for $seccomp->receive;

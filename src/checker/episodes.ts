@@ -65,13 +65,17 @@ export function findEpisodes(history: readonly Operation[]): Episode[] {
   const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
   const reactions = eventsOf(events, 'reaction');
   const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
+  // An action without a fault neither causes an election nor ends the aftermath of a fault.
+  const disruptions = groups.filter(({ first: { action } }) => action === undefined || action.fault !== undefined);
   const nextStartNs = (timeNs: number): number =>
-    groups[binarySearch(0, groups.length, (i) => groups[i]!.first.startTime > timeNs)]?.first.startTime ?? never;
+    disruptions[binarySearch(0, disruptions.length, (i) => disruptions[i]!.first.startTime > timeNs)]?.first
+      .startTime ?? never;
 
   return groups.map((group) => {
     const { first, healedNs, hardCase } = group;
     const startNs = first.startTime;
-    const limitNs = Math.min(healedNs + maxAftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
+    const aftermathNs = first.action && !first.action.fault ? 0 : maxAftermathNs;
+    const limitNs = Math.min(healedNs + aftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
     const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
     const during = between(reactions, startNs, endNs);
 
@@ -148,6 +152,9 @@ function titleOf({ nemesis, description, hit = [], leader }: FaultRecord, shape:
   if (hit.length === 1 && (nemesis === 'kill' || nemesis === 'pause')) {
     return `${nemesis} ${target}`;
   }
+  if (nemesis === 'action') {
+    return description.replace(/:.*/, '');
+  }
   if (nemesis === 'partition') {
     return description;
   }
@@ -205,13 +212,27 @@ function describeOutcome(
   const reactions = [...describeElections(group, elections), ...describeRepairs(group, during)];
   const isUnchanged = typeof first.leader === 'string' && during.every(({ value }) => value.kind !== 'elected');
   const parts = [
-    !first.effective && describeEffect(first),
-    first.effective && isUnchanged && 'no new leader',
+    describeAction(first) ?? (!first.effective && describeEffect(first)),
+    first.effective && !first.action && isUnchanged && 'no new leader',
     ...reactions,
     stallNs >= minToldStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
     reactions.length === 0 && stallNs < minToldStallNs && describeOutcomes(counts),
   ];
   return parts.filter((part) => part !== false).join('; ');
+}
+
+const maxPointChars = 50;
+
+/** Says where an action was interrupted, or that it failed. */
+function describeAction({ action, description }: FaultRecord): string | undefined {
+  if (action?.fault === undefined) {
+    return typeof action?.error === 'string' ? 'the action failed' : undefined;
+  }
+  // The end of a path or a log line says the most.
+  const [when, call, ...words] = description.slice(description.indexOf(': ') + 2).split(' ');
+  const subject = words.join(' ');
+  const end = subject.length > maxPointChars ? `…${subject.slice(-maxPointChars)}` : subject;
+  return action.reached ? `${when} ${call} ${end}`.trim() : 'missed its breakpoint';
 }
 
 function describeElections({ first, stopNs }: Group, [election, ...later]: readonly Reaction[]): string[] {

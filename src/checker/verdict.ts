@@ -88,6 +88,17 @@ export interface FaultRecord {
    * expected to make progress. Absent for Jepsen's faults, which do not say.
    */
   readonly leavesQuorum?: boolean;
+  /** Only for the nemesis `action`. */
+  readonly action?:
+    | {
+        readonly name: string;
+        /** Null if the action succeeded, and absent if it was interrupted. */
+        readonly error?: string | null | undefined;
+        /** The fault inside it, such as `kill`, and whether that came at its breakpoint. */
+        readonly fault?: string | undefined;
+        readonly reached: boolean;
+      }
+    | undefined;
   /** The nodes that the fault stopped or cut off from the largest group; absent if unknown. */
   readonly hit?: readonly string[] | undefined;
   /**

@@ -31,6 +31,7 @@ import {
 } from '../system/definition.ts';
 import type { FlippedBit, TriggerStep } from '../system/observer.ts';
 import type { Maintenance } from './maintenance.ts';
+import type { Breakpoints } from './breakpoints.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
 export interface Link {
@@ -442,6 +443,8 @@ export interface Cluster {
   readonly databases: DatabaseFaults | null;
   /** Null for Compose services and Kubernetes pods. */
   readonly maintenance: Maintenance | null;
+  /** Null if the nodes' system calls are not intercepted. */
+  readonly breakpoints: Breakpoints | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
 

@@ -3,11 +3,13 @@
 
 import * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
+import { deadlineAfter } from '../base/ports/clock.ts';
 import { aFunction, anyObject, aString, findProblems, objectOf, stringMatching } from '../base/schemas.ts';
 import type { Cluster, Link } from '../cluster/cluster.ts';
 import { awaitResponse } from '../cluster/status.ts';
 import type { ClusterInfo, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
+import { type BreakpointWait, waitForBreakpoint } from './breakpoint-wait.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
 import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, targetedNodes, targetOption } from './targets.ts';
@@ -25,6 +27,8 @@ export interface NemesisDefinition<Observation = unknown> {
    * Additional options, beyond the standard `target`, `nodes`, `every`, `for`, `times` and `at`.
    */
   readonly options?: Readonly<Record<string, SystemOption>>;
+  /** Must be set to use `cluster.waitFor`, for which Docker intercepts the nodes' system calls. */
+  readonly usesBreakpoints?: boolean;
   /**
    * Starts the fault. If this method rejects, `heal` is still called, and only what is observed
    * before it can show an effect.
@@ -52,6 +56,11 @@ export interface InjectionContext {
   /** Harness functions that kill, pause and disconnect nodes. They accept any node's name. */
   readonly cluster: Pick<Cluster, 'kill' | 'restart' | 'pause' | 'resume'> & {
     readonly cut: (links: readonly Link[]) => Promise<void>;
+    /**
+     * Waits up to 5 seconds for a file operation or a log line of a node. Resolves to that event,
+     * such as `rename /data/db`, after `onReached` has finished, or else to null.
+     */
+    readonly waitFor: (node: string, breakpoint: BreakpointWait) => Promise<string | null>;
   };
 }
 
@@ -59,6 +68,7 @@ const nemesisSchema = objectOf<NemesisDefinition>({
   name: stringMatching(/^[a-z][a-z0-9-]*$/, 'lower-case letters, digits and hyphens'),
   summary: v.optional(aString),
   options: v.optional(anyObject()),
+  usesBreakpoints: v.optional(v.boolean('true or false')),
   inject: aFunction,
   heal: v.optional(aFunction),
   observe: aFunction,
@@ -66,6 +76,7 @@ const nemesisSchema = objectOf<NemesisDefinition>({
 });
 
 const observeTimeoutMs = 1000;
+const breakpointTimeoutMs = 5000;
 const actionTimeoutMs = 10_000;
 
 /**
@@ -104,6 +115,8 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
     name,
     summary,
     options: { ...targetOption, ...Object.fromEntries(summaries) },
+    needsDiskFaults: definition.usesBreakpoints,
+    isInjectable: ({ breakpoints }) => breakpoints !== null || !definition.usesBreakpoints,
     create: (options, context) => {
       const targets = new NodeTargets(options, name, context);
       const chosen = Object.entries(userOptions).map(([option, declared]) => {
@@ -218,6 +231,16 @@ function clusterControls(cluster: Cluster, faultName: string, stopped: Set<strin
     },
     resume: (node) => cluster.resume(node),
     cut: (links) => cluster.partitions.cut(faultName, links),
+    waitFor: async (node, breakpoint) => {
+      if (cluster.breakpoints === null) {
+        throw new Error('cluster.waitFor needs usesBreakpoints: true in the nemesis');
+      }
+      if (!['before', 'after'].includes(breakpoint.when) || !breakpoint.event) {
+        throw new Error("cluster.waitFor needs a breakpoint such as { when: 'before', event: 'rename *' }");
+      }
+      const deadline = deadlineAfter(cluster.clock, breakpointTimeoutMs);
+      return waitForBreakpoint(cluster, node, breakpoint, () => deadline.isExpired());
+    },
   };
 }
 

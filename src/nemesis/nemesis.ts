@@ -195,7 +195,7 @@ export interface NemesisKind {
    * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started
    * through a wrapper program that lets the harness intercept its disk calls.
    */
-  readonly needsDiskFaults?: true;
+  readonly needsDiskFaults?: boolean | undefined;
   /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */
   readonly wipesNodes?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */

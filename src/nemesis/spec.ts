@@ -4,6 +4,7 @@
 import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { action } from './faults/action.ts';
 import { clock } from './faults/clock.ts';
 import { deletePod } from './faults/delete-pod.ts';
 import { disk } from './faults/disk.ts';
@@ -21,7 +22,7 @@ import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { checkFitsTimeLimit, defaultEvery, isDense, parseSchedule, scheduleOptions } from './schedule.ts';
 
-/** The nemeses that need neither a dependency nor Kubernetes. */
+/** The nemeses that need no dependency, no actions of the system's own, and no Kubernetes. */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
   pause,
@@ -36,7 +37,7 @@ export const nodeNemesisKinds: readonly NemesisKind[] = [
   restart,
 ];
 
-export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, lateWrites, httpErrors, deletePod];
+export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, action, lateWrites, httpErrors, deletePod];
 
 /** A nemesis with its options, as plain data. */
 export interface NemesisSpec {

@@ -5,13 +5,14 @@ use strict;
 use warnings;
 use Exporter qw(import);
 use Fcntl qw(O_APPEND O_DSYNC);
-use List::Util qw(pairvalues sum0);
+use List::Util qw(min pairmap pairvalues sum0);
 use Agent::Files qw(read_file read_memory);
 
-our @EXPORT_OK = qw(file_of kind_of write_of);
+our @EXPORT_OK = qw(file_of is_output kind_of lines_of write_of);
 
 use constant {
   PATH_MAX         => 4096,
+  MAX_OUTPUT_BYTES => 65_536,
   SIZEOF_IOVEC     => 16,
   RWF_DSYNC        => 2,
   RWF_SYNC         => 4,
@@ -47,6 +48,20 @@ sub file_of {
   }
   my $link = "/proc/$thread/fd/" . _descriptor_of($call);
   return (readlink($link), $link);
+}
+
+# Whether the call writes to standard output or standard error.
+sub is_output {
+  my ($call) = @_;
+  return $call->{name} =~ /write/ && $call->{args}[0] <= 2;
+}
+
+# Returns the lines that such a call prints.
+sub lines_of {
+  my ($call) = @_;
+  my ($thread, $name, $args) = @{$call}{qw(thread name args)};
+  my @buffers = $name =~ /writev/ ? unpack 'Q*', read_memory($thread, $args->[1], SIZEOF_IOVEC * $args->[2]) : @{$args}[1, 2];
+  return grep { length } split /[\r\n]/, join '', pairmap { read_memory($thread, $a, min($b, MAX_OUTPUT_BYTES)) } @buffers;
 }
 
 sub _descriptor_of {

@@ -7,6 +7,7 @@ import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
+import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
 
 /** The phrase that describes each fault kind's effect on a node. Other kinds use `hit by NAME`. */
@@ -60,7 +61,7 @@ export function coverageWarnings(
   if (nemeses.length > 0) {
     sentences.push(...uncuttableLinks(history));
   }
-  return sentences;
+  return [...actionWarnings(faults), ...sentences];
 }
 
 /** Names the nodes, and the leader, that no effective fault of a kind hit: one sentence a kind. */

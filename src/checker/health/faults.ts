@@ -1,6 +1,7 @@
 import { recordOf } from '../../base/value-checks.ts';
 import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
+import { readAction } from './actions.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 
 /** The nemesis that delays SQL writes. It has nothing to act on if a workload sends none. */
@@ -83,6 +84,7 @@ function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
     endTime,
     effective: start.completion !== null && (injected.effective || healed.effective),
     leavesQuorum: leavesQuorum === true,
+    action: nemesis === 'action' ? readAction(start.invocation, start.completion) : undefined,
     hit: Array.isArray(hit) ? hit.filter((node) => typeof node === 'string') : undefined,
     hub: typeof hub === 'string' ? hub : undefined,
     leader: typeof leader === 'string' || leader === null ? leader : undefined,

@@ -4,6 +4,7 @@
 import { eventsOf, isEventEnd } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
+import { faultKindOf } from './actions.ts';
 
 const killingFaults: readonly string[] = ['kill', 'power', 'delete-pod'];
 
@@ -12,7 +13,7 @@ const killingFaults: readonly string[] = ['kill', 'power', 'delete-pod'];
  * node responds, but at most `startNs`.
  */
 export function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord[] {
-  const { nemesis, leavesQuorum, hit = [], stopTime = 0, endTime } = fault;
+  const { leavesQuorum, hit = [], stopTime = 0, endTime } = fault;
   if (startNs === 0 || endTime === undefined) {
     return [fault];
   }
@@ -23,7 +24,7 @@ export function withStartup(fault: FaultRecord, history: readonly Operation[], s
   const servedNs = firstTime(endTime, isSuccess);
 
   // Other faults, such as those of disks or of the user, may restart nodes too.
-  const killsNodes = killingFaults.includes(nemesis);
+  const killsNodes = killingFaults.includes(faultKindOf(fault));
   const starting = hit.filter((node) => killsNodes || isSilentAt(history, node, endTime));
   const startups = starting.flatMap((node): FaultRecord[] => {
     // Clients never contact a dependency, so any node's success has to stand for its response.

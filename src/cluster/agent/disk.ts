@@ -1,4 +1,5 @@
 import type { DiskFault } from '../../base/ports/conditions.ts';
+import type { Breakpoint } from '../breakpoints.ts';
 import { formatDelay, type HelperProcess } from './helper.ts';
 import type { PacketFilter } from './packet-filter.ts';
 import type { AgentHandlers, DiskReport } from './protocol.ts';
@@ -29,6 +30,15 @@ export function diskHandlers(
       await filter.dropAll(state !== 'on');
       return state === 'off' ? (await request(`lose ${files}`)).split('\t').filter(Boolean) : [];
     },
+  };
+}
+
+export function watchHandlers({ request }: HelperProcess): AgentHandlers<'watch' | 'takeEvents' | 'unwatch'> {
+  const format = ({ when, nth = 1, event }: Breakpoint) => `${when} ${nth} ${Buffer.from(event).toString('hex')}`;
+  return {
+    watch: ({ watchId, breakpoint }) => request(`watch ${watchId} ${breakpoint === null ? '' : format(breakpoint)}`),
+    takeEvents: async ({ watchId }) => (await request(`events ${watchId}`)).split('\t').filter(Boolean),
+    unwatch: ({ watchId }) => request(`unwatch ${watchId}`),
   };
 }
 

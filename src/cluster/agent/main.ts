@@ -11,7 +11,7 @@ import { release } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { noTraffic } from '../../base/ports/conditions.ts';
 import { NodeClocks } from './clocks.ts';
-import { diskHandlers } from './disk.ts';
+import { diskHandlers, watchHandlers } from './disk.ts';
 import { connectToSidecar, launcherHelper } from './helper.ts';
 import { outsideHostHandlers } from './outside-hosts.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
@@ -45,6 +45,7 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   ...outsideHostHandlers(),
   ...clocks.handlers,
   ...diskHandlers(diskHelper, filter),
+  ...watchHandlers(diskHelper),
   state: async () => {
     // Wait for the packet filter to be ready. The result is unused.
     await filter.dropped();

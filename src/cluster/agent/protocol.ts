@@ -11,6 +11,7 @@ import type {
 import type { Address } from '../../base/ports/network.ts';
 import type { StubCertificate } from '../../base/real/stub-certificate.ts';
 import type { FlippedBit } from '../../system/observer.ts';
+import type { Breakpoint } from '../breakpoints.ts';
 import type { EchoStats } from '../cluster.ts';
 
 /**
@@ -104,6 +105,10 @@ export interface AgentCalls {
    * 1 blocks the very next call. Pass 0 to unblock them.
    */
   stopDisk: { params: { readonly atCall: number }; result: null };
+  /** These three implement `Breakpoints`. A watch without a breakpoint records all events. */
+  watch: { params: { readonly watchId: number; readonly breakpoint: Breakpoint | null }; result: null };
+  takeEvents: { params: { readonly watchId: number }; result: readonly string[] };
+  unwatch: { params: { readonly watchId: number }; result: null };
   diskReport: { params: object; result: DiskReport };
   /**
    * Flips a bit in the node's most often synced file, which is usually its log. `relativeOffset` is

@@ -30,7 +30,7 @@ import {
 } from '../../system/definition.ts';
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { TestedNode } from '../../system/tested-node.ts';
+import { type CommandResult, Refused, TestedNode } from '../../system/tested-node.ts';
 import { settleAll } from '../agent/promises.ts';
 import { type NodeLinkFaults, noLinkFaults } from '../agent/protocol.ts';
 import {
@@ -105,6 +105,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   abstract readonly pauseMethods: Cluster['pauseMethods'];
   abstract readonly power: Cluster['power'];
   abstract readonly disks: Cluster['disks'];
+  abstract readonly breakpoints: Cluster['breakpoints'];
   abstract readonly clocks: Cluster['clocks'];
   abstract readonly pods: Cluster['pods'];
   abstract readonly maintenance: Cluster['maintenance'];
@@ -210,6 +211,17 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     } else {
       setImmediate(done, failure(new ChaosError('connection-refused', `${node} is not running`)));
     }
+  }
+
+  /** See `TestedNode.exec`. It also works while the cluster starts, for checks of readiness. */
+  async exec(node: string, command: readonly string[], timeoutMs: number): Promise<CommandResult> {
+    const pod = this.podSet.pod(node);
+    if (!pod?.lifecycle.alive) {
+      throw new Refused(`${node} is not running`, 'connection-refused');
+    }
+    const abort = new AbortController();
+    const result = pod.process.exec(command, abort.signal);
+    return withTimeout(this.clock, timeoutMs, result).finally(() => abort.abort());
   }
 
   async healAll(): Promise<void> {

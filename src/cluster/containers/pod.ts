@@ -1,4 +1,5 @@
 import type { ExitCause } from '../../history/event-values.ts';
+import type { CommandResult } from '../../system/tested-node.ts';
 import type { AgentState, NodeInspection } from '../agent/protocol.ts';
 import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
@@ -36,6 +37,8 @@ export interface PodProcess {
    */
   restartCrashed?(): Promise<void>;
   observe(): Promise<NodeObservation>;
+  /** Runs a command in the node's container. `signal` ends the wait, but not the command. */
+  exec(command: readonly string[], signal: AbortSignal): Promise<CommandResult>;
   lastOutput(pattern?: RegExp): Promise<string>;
   /** Explains an exit without output, if the harness's own entrypoint failed. */
   launcherFailure?(): Promise<string | null>;

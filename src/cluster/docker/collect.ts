@@ -108,7 +108,10 @@ async function readLogs(
   container: Docker.Container,
   options: { tail?: number; since?: number; timestamps?: boolean } = {},
 ): Promise<Output> {
-  const log = await container.logs({ stdout: true, stderr: true, follow: false, ...options });
+  return splitStreams(await container.logs({ stdout: true, stderr: true, follow: false, ...options }));
+}
+
+export function splitStreams(log: Buffer): Output {
   const streams: Output = { stdout: [], stderr: [] };
   // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for
   // stdout, 2 for stderr), three unused bytes, a four-byte length, and the text.

@@ -24,6 +24,7 @@ import { containerNames } from './container-names.ts';
 import { createPods, type DockerPod } from './create-pods.ts';
 import { readDataFiles } from './data-files.ts';
 import { clusterLabels, connectEngine, type Engine, labelNames } from './engine.ts';
+import { agentBreakpoints } from './faults/breakpoints.ts';
 import { AgentClockFaults } from './faults/clock-faults.ts';
 import { AgentDiskFaults } from './faults/disk-faults.ts';
 import { type PodImages, podImages } from './images/images.ts';
@@ -52,6 +53,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   readonly power: PowerFaults | null;
   readonly disks: AgentDiskFaults | null;
   readonly clocks: AgentClockFaults | null;
+  readonly breakpoints: Cluster['breakpoints'];
   readonly pods = null;
   readonly maintenance: Maintenance | null;
   readonly detach: Cluster['detach'];
@@ -65,6 +67,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const { system, diskFaultsEnabled = false, clockFaultsEnabled = false } = dockerOptions;
     this.disks = diskFaultsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
+    this.breakpoints = this.disks && agentBreakpoints((node) => this.#getLink(node));
     this.clocks = clockFaultsEnabled ? new AgentClockFaults((node) => this.getPod(node)) : null;
     this.maintenance = isComposeProject(system.image) ? null : this.#createMaintenance();
     // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes,

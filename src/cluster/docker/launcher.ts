@@ -217,9 +217,8 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
     names.flatMap((name) => syscallNumbers.get(name) ?? []).flatMap((number) => when(isEqual, number, ...then));
 
   const diskCalls = [
-    // Intercept a write only if its file descriptor is greater than 2, so that disk faults never
-    // affect stdin, stdout or stderr.
-    ...matchSyscalls(syscalls.writes, lowerHalf(0), ...when(isGreater, 2, notify), allow),
+    // This includes stdout and stderr, because a breakpoint may be at a log line.
+    ...matchSyscalls(syscalls.writes, notify),
     ...matchSyscalls(syscalls.otherDiskCalls, notify),
     ...matchSyscalls(syscalls.asyncIo, failWithEnosys),
   ];

@@ -13,6 +13,7 @@ import { present } from '../../base/assert.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import type { ExitCause } from '../../history/event-values.ts';
+import type { CommandResult } from '../../system/tested-node.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { AgentCalls, NodeInspection, NodeSignal } from '../agent/protocol.ts';
 import type { NodeObservation, PauseMethod } from '../cluster.ts';
@@ -21,6 +22,7 @@ import { killedExitCode, type Lifecycle } from '../containers/lifecycle.ts';
 import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
 import { collectNode, lastOutput, oomCause } from './collect.ts';
 import { engineMessage, withEngineTimeout } from './engine.ts';
+import { execInContainer } from './exec.ts';
 import { launcherFailure } from './launcher.ts';
 import { changeState, type StateChange } from './retry.ts';
 
@@ -201,6 +203,10 @@ export class NodeProcess implements PodProcess {
       const observation = observationOf(await this.#control.inspect(), this.#lifecycle);
       return observation.state === 'dead' && this.#isPowerOff ? { ...observation, detail: 'power off' } : observation;
     });
+  }
+
+  exec(command: readonly string[], signal: AbortSignal): Promise<CommandResult> {
+    return execInContainer(this.container, command, signal);
   }
 
   lastOutput(pattern?: RegExp): Promise<string> {

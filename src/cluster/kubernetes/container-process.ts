@@ -1,6 +1,9 @@
+import { once } from 'node:events';
 import { basename, dirname } from 'node:path/posix';
+import { text as readText } from 'node:stream/consumers';
 import { ChaosError } from '../../base/errors.ts';
 import type { ExitCause } from '../../history/event-values.ts';
+import type { CommandResult } from '../../system/tested-node.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { NodeSignal } from '../agent/protocol.ts';
 import { type NodeObservation, terminationGraceMs } from '../cluster.ts';
@@ -9,6 +12,7 @@ import { copyData, writeLogs } from '../containers/node-files.ts';
 import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch } from '../last-lines.ts';
+import { endCall } from './kubectl.ts';
 import { describePending, isTerminating } from './pod-object.ts';
 import { type PodTracker, statusTimeoutMs } from './pod-tracker.ts';
 
@@ -49,6 +53,14 @@ export class ContainerProcess implements PodProcess {
     await this.#awaitAgents();
     // A user's pod has been running for a while, so one lookup is enough.
     await this.#awaitDns(this.#pod.options.isOwned ? dnsTimeoutMs : 0);
+  }
+
+  async exec(command: readonly string[], signal: AbortSignal): Promise<CommandResult> {
+    const { kubectl, name, container } = this.#pod.options;
+    const child = kubectl.spawn(['exec', name, `--container=${container.name}`, '--', ...command]);
+    const ended = Promise.all([once(child, 'close', { signal }), readText(child.stdout), readText(child.stderr)]);
+    const [[status], stdout, stderr] = await ended.finally(() => endCall(child));
+    return { status, stdout, stderr };
   }
 
   async pause(): Promise<void> {

@@ -51,6 +51,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly restartsNodes = true;
   readonly power = null;
   readonly disks = null;
+  readonly breakpoints = null;
   readonly clocks = null;
   readonly detach = null;
   readonly maintenance = null;

@@ -52,6 +52,7 @@ import {
 } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
+import { simulatedBreakpoints } from './breakpoints.ts';
 import { collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
 import { LateWrites } from './late-writes.ts';
@@ -134,6 +135,7 @@ export class SimCluster implements Cluster {
   };
   readonly pods = null;
   readonly maintenance = createMaintenance((name) => this.#node(name));
+  readonly breakpoints = simulatedBreakpoints((name) => this.#node(name).events);
   readonly machine = null;
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;

@@ -18,6 +18,7 @@ import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
+import { NodeEvents } from './breakpoints.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
 
 const traceFile = '/data/trace.jsonl';
@@ -68,6 +69,7 @@ export interface Observers {
 export class SimNode {
   readonly name: string;
   readonly host: MemoryHost;
+  readonly events = new NodeEvents();
   state: NodeObservation['state'] = 'dead';
   /** How the node's last process ended, for example `power off`. */
   exitReason = 'not started';
@@ -121,6 +123,7 @@ export class SimNode {
     this.#program = program;
     this.#observers = observers;
     this.onFaultsChanged = observers.onFaultsChanged;
+    host.disk.onCall((when, { kind, path, newPath }) => this.events.emitCall(when, kind, newPath ?? path));
     host.disk.onSync(() => observers.onStep?.('sync'));
   }
 
@@ -232,14 +235,21 @@ export class SimNode {
       warn: this.#observers.warn,
       obstacles: this.#observers.obstacles,
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
-      log: (line) => this.#print(line),
-      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#print.bind(this), exit: exitIfCurrent },
+      log: (line) => this.#log(line),
+      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#log.bind(this), exit: exitIfCurrent },
       nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
       exit: (error) => exitIfCurrent(error),
       onTerminate: (handler) => {
         this.#shutdownHandler = handler;
       },
     };
+  }
+
+  /** Prints the program's own output, at which a breakpoint may be set. */
+  #log(text: string, source?: string): void {
+    this.events.emitOutput('before', text);
+    this.#print(text, source);
+    this.events.emitOutput('after', text);
   }
 
   #getOrCreateRunResource<Resource>(create: () => Resource, discard: (resource: Resource) => void): Resource {

@@ -5,6 +5,7 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { nodeActionsOf } from '../../system/actions.ts';
 import { upgradeImageOf } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { fitsPlatform } from '../spec/kubernetes.ts';
@@ -17,7 +18,7 @@ const defaultTolerated = ['partition', 'kill', 'pause'];
 /** The faults that scenarios may use. The options of each, such as `target=one`, are binding. */
 export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] {
   const { given, mode } = context;
-  const claimed = mode === 'swarm' ? simulatedFaults(context) : claimedFaults(context);
+  const claimed = withActions(mode === 'swarm' ? simulatedFaults(context) : claimedFaults(context), context);
   // A bare name, such as `--nemesis kill`, does not widen what the system claims about that kind.
   const named = given.nemeses?.flatMap((spec) => {
     const claims = claimed.filter((claim) => claim.name === spec.name && isSchedulable(claim));
@@ -39,6 +40,12 @@ function onlyReplaces({ system: { actions } }: SystemConfig, { name, options }: 
 function claimedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const listed = (system.survives ?? defaultTolerated).map(parseNemesis);
   return listed.filter(({ name }) => name !== 'upgrade' || upgradeImageOf(system, options) !== undefined);
+}
+
+/** To declare an action is to claim that it is safe, whatever else the system survives. */
+function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig): readonly NemesisSpec[] {
+  const isMissing = nodeActionsOf(system).size > 0 && !claimed.some(({ name }) => name === 'action');
+  return isMissing ? [...claimed, nemesisSpec('action')] : claimed;
 }
 
 /** Whether a scenario may use this kind of fault with any options. */

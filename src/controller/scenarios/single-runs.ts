@@ -20,9 +20,10 @@ export const defaultFailoverMs = 15_000;
  * Races between transactions need many of them. Some occur only among rows that were just inserted,
  * so keys are replaced quickly.
  */
-export function fullSpeed({ system, given: { timeLimitMs = 60_000 } }: Turn): Plan {
+export function fullSpeed(turn: Turn): Plan {
+  const { timeLimitMs = 60_000 } = turn.given;
   return {
-    nemeses: withDependencyFaults([], system, timeLimitMs),
+    nemeses: [...withDependencyFaults([], turn.system, timeLimitMs), ...plainActions(turn, 1)],
     timeLimitMs,
     rate: 2000,
     concurrency: { count: 20 },
@@ -124,6 +125,17 @@ export function smallestCluster(turn: Turn): Plan | null {
     : { nemeses: [crash], nodeCount: turn.system.minNodes ?? turn.nodeCount, rate: 300 };
 }
 
+/** Each fault is short, and the next follows as soon as its node is back. */
+export function interruptedActions(turn: Turn): Plan {
+  const { timeLimitMs = turn.backend === 'sim' ? 20_000 : 90_000 } = turn.given;
+  return { nemeses: [nemesisSpec('action', repeatSchedule(turn, 0.5, 0.1))], timeLimitMs };
+}
+
+/** Actions beside the faults of a scenario, such as a compaction while a replica is behind. */
+function plainActions(turn: Turn, everyS: number): readonly NemesisSpec[] {
+  return allows(turn, 'action') ? [nemesisSpec('action', { fault: 'none', ...repeatSchedule(turn, everyS, 0.1) })] : [];
+}
+
 /** Faults, and the time that they need. */
 interface Phase {
   readonly durationMs: number;
@@ -154,7 +166,7 @@ function inPhases(turn: Turn, first: Phase, consensus: Phase | null): Plan | nul
       : own;
   return nemeses.length === 0
     ? null
-    : { timeLimitMs, nemeses: withDependencyFaults(nemeses, turn.system, timeLimitMs) };
+    : { timeLimitMs, nemeses: [...withDependencyFaults(nemeses, turn.system, timeLimitMs), ...plainActions(turn, 4)] };
 }
 
 export function standard(turn: Turn): Plan {

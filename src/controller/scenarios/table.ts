@@ -37,7 +37,7 @@ import {
   resets,
   stubErrors,
 } from './services.ts';
-import { catchUp, crashes, fullSpeed, partitions, pauses, smallestCluster, standard } from './single-runs.ts';
+import { catchUp, crashes, fullSpeed, interruptedActions, partitions, pauses, smallestCluster, standard } from './single-runs.ts';
 
 const slowApplication = underSteadyLoad(
   30,
@@ -71,6 +71,14 @@ export const scenarios: readonly Scenario[] = [
     mode: 'single',
     weight: 1,
     plan: standard,
+  },
+  {
+    name: 'actions',
+    summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
+    mode: 'single',
+    applies: (context) => context.backend === 'docker' && allows(context, 'action'),
+    weight: 1,
+    plan: interruptedActions,
   },
   {
     name: 'full-speed',
@@ -393,6 +401,14 @@ export const scenarios: readonly Scenario[] = [
   },
 
   // Swarms of any system.
+  {
+    name: 'interrupted-actions',
+    summary: "nodes crash or pause in the middle of the operator's actions",
+    mode: 'swarm',
+    applies: (context) => allows(context, 'action'),
+    weight: 2,
+    plan: interruptedActions,
+  },
   {
     name: 'mixed',
     summary: 'a random subset of the faults, overlapping',

@@ -6,7 +6,9 @@ import { seededRandom } from '../../base/random.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import type { NemesisKind } from '../../nemesis/nemesis.ts';
+import { parseChoice } from '../../nemesis/options.ts';
 import { createNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
+import { nodeActionsOf } from '../../system/actions.ts';
 import { type SystemDefinition, suggestBackend } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
@@ -85,6 +87,9 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     }
     requireFields(spec, system, kind);
     validateDataFault(nemesis, spec, system);
+    if (name === 'action' && 'name' in nemesis.options) {
+      parseChoice(nemesis.options['name'], [...nodeActionsOf(system).keys()], 'action');
+    }
   }
 }
 

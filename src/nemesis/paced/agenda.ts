@@ -23,6 +23,8 @@ export interface PacedNemesis {
 const plainFaultsPerPass = 6;
 /** A nemesis gets one more turn in each rotation for so many hard cases. */
 const casesPerTurn = 3;
+/** Each action needs a turn without a fault before it can be interrupted. */
+const actionTurns = 4;
 
 export class Agenda {
   readonly #nemeses: readonly PacedNemesis[];
@@ -35,9 +37,7 @@ export class Agenda {
   constructor(nemeses: readonly PacedNemesis[], random: Random) {
     this.#nemeses = nemeses;
     this.#random = random;
-    const turns = nemeses.flatMap((paced) =>
-      Array.from({ length: 1 + Math.floor(casesOf(paced).length / casesPerTurn) }, () => paced),
-    );
+    const turns = nemeses.flatMap((paced) => Array.from({ length: turnCountOf(paced) }, () => paced));
     this.#turns = new ShuffledCycle(turns, random);
   }
 
@@ -67,6 +67,10 @@ export class Agenda {
     }
     return pass.shift() ?? null;
   }
+}
+
+function turnCountOf(paced: PacedNemesis): number {
+  return paced.nemesis.name === 'action' ? actionTurns : 1 + Math.floor(casesOf(paced).length / casesPerTurn);
 }
 
 function casesOf({ nemesis, hasOptions }: PacedNemesis): readonly HardCase[] {

@@ -156,6 +156,13 @@ export class PacedScheduler implements RunningNemesis {
   }
 
   async #playFault(paced: PacedNemesis): Promise<void> {
+    // An action may come without a fault, and is over once it has been injected.
+    if (paced.nemesis.name === 'action') {
+      const { fault } = await this.#injectPlain(paced, false);
+      await this.#watch.sleep(fault.hit.length > 0 ? 1 : 0);
+      return this.#healAll();
+    }
+
     const isLong = this.#isLongFaultDue() && paced.nemesis.impact !== 'planned-change';
     const { fault, leader } = await this.#injectPlain(paced, isLong && this.#watch.showsElections);
     const reaction = this.#awaitReaction(paced, fault, leader);

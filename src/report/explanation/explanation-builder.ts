@@ -10,6 +10,7 @@
 // it.
 
 import { truncateText } from '../../base/format.ts';
+import { faultKindOf } from '../../checker/health/actions.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
@@ -83,19 +84,20 @@ export class ExplanationBuilder {
     if (effective) {
       this.#activeFaults.set(index, fault);
     }
-    const kind = stoppingFaults.includes(nemesis) ? 'crash' : 'event';
+    const kind = stoppingFaults.includes(faultKindOf(fault)) ? 'crash' : 'event';
     const text = `Fault ${faultId(index)} begins: ${nemesis} ${description}`;
     this.#addStep({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
   }
 
-  addFaultEnd({ nemesis, description, hit = [] }: FaultRecord, index: number, timeNs: number): void {
+  addFaultEnd(fault: FaultRecord, index: number, timeNs: number): void {
+    const { nemesis, description, hit = [] } = fault;
     this.#activeFaults.delete(index);
-    if (nemesis === 'power') {
+    if (faultKindOf(fault) === 'power') {
       for (const node of hit) {
         this.#traceExplainer?.addPowerLoss?.(node);
       }
     }
-    const kind = stoppingFaults.includes(nemesis) ? 'start' : 'event';
+    const kind = stoppingFaults.includes(faultKindOf(fault)) ? 'start' : 'event';
     const text = `Healing of fault ${faultId(index)} begins: ${nemesis} ${description}`;
     this.#addStep({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
   }

@@ -1,4 +1,5 @@
 import type { Episode } from '../../checker/episodes.ts';
+import { faultKindOf } from '../../checker/health/actions.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { stoppingFaults } from '../explanation/explanation-builder.ts';
@@ -22,7 +23,7 @@ export function networkData(input: ReportInput, { bands, endNs }: Timeline, epis
     })),
     faults: bands.map(({ fault, fromNs, toNs }) => {
       const { cut, degraded } = faultReach(fault, input.operations);
-      const stopped = [...stoppingFaults, 'pause'].includes(fault.nemesis) ? (fault.hit ?? []) : [];
+      const stopped = [...stoppingFaults, 'pause'].includes(faultKindOf(fault)) ? (fault.hit ?? []) : [];
       return { ...period(fromNs, toNs), cut: cut.map(({ from, to }) => `${from} ${to}`), degraded, stopped };
     }),
   };

@@ -29,6 +29,9 @@ export function situationsOf(run: RunFacts): readonly SituationCount[] {
     count('workload', workload),
     ...(scenario === undefined ? [] : [count('scenario', scenario)]),
     ...faults.map(({ nemesis, effective }) => count('fault', nemesis, effective)),
+    ...faults.flatMap(({ action }) =>
+      action ? [count('fault', `action ${action.name}`, action.error === null || action.reached)] : [],
+    ),
     ...hardCases.map(({ name, reached }) => count('hard-case', name, reached)),
     ...rareStates.map((name) => count('rare-state', name)),
   ];

@@ -40,7 +40,11 @@ export function diskPort({ root, process, locks, perform, checkSpace }: DiskPort
     list: (path, done) => call('list', path, done, () => findDirectory(root, splitPath(path)).list()),
     makeDirectory: (path, done) =>
       call('make-directory', path, done, () => makeDirectory(root, splitPath(path), checkSpace)),
-    rename: (from, to, done) => call('rename', from, done, () => rename(root, splitPath(from), splitPath(to))),
+    rename: (from, to, done) =>
+      perform(
+        { ...fileOperation('rename', from, () => rename(root, splitPath(from), splitPath(to))), newPath: to },
+        done,
+      ),
     remove: (path, done) => call('remove', path, done, () => remove(root, splitPath(path))),
 
     syncDirectory: (path, done) => {

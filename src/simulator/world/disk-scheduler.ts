@@ -34,6 +34,9 @@ interface KillPoint {
   readonly kill: (callName: string) => void;
 }
 
+/** Is called just before a call begins, and just after its effect. It may kill the process. */
+type DiskCallListener = (when: 'before' | 'after', operation: DiskOperation) => void;
+
 /** Calls that change nothing on the disk. */
 const readOnlyKinds: readonly DiskOperationKind[] = ['open', 'read', 'list', 'lock', 'close'];
 
@@ -47,6 +50,7 @@ export class DiskScheduler {
   readonly counters = { operations: 0, slowed: 0, slowedNs: 0, normalSyncs: 0, normalSyncsNs: 0 };
   readonly errorCounts = { ENOSPC: 0, EIO: 0 };
   onSync: (() => void) | null = null;
+  onCall: DiskCallListener | null = null;
   readonly #clock: VirtualClock;
   readonly #random: Random;
   readonly #decide: (operation: DiskOperation) => DiskOutcome;
@@ -64,6 +68,9 @@ export class DiskScheduler {
 
   executorFor(process: VirtualProcess): DiskExecutor {
     return (operation, done) => {
+      if (process.alive) {
+        this.onCall?.('before', operation);
+      }
       if (!process.alive || this.#isPastKillPoint(operation)) {
         return;
       }
@@ -76,6 +83,7 @@ export class DiskScheduler {
         }
         this.#recordLatency(operation.kind, isSlowed, this.#clock.nowNs() - startNs);
         const outcome = applyEffect();
+        this.onCall?.('after', operation);
         process.deliver(() => done(outcome));
       };
       const call: PendingCall = { isSlowed, applyEffect, complete };
@@ -86,17 +94,20 @@ export class DiskScheduler {
 
   /** Throws the operation's error, or a ProcessExitError if the process is dead or dies in it. */
   runSync<T>(process: VirtualProcess, operation: FileOperation<T>): T {
+    if (process.alive) {
+      this.onCall?.('before', operation);
+    }
     if (process.alive && this.#isPastKillPoint(operation)) {
       this.#killIfDue();
     }
-    if (!process.alive) {
-      throw new ProcessExitError('the process has exited');
-    }
+    requireAlive(process);
 
     const { durationNs, isSlowed, applyEffect } = this.#startOperation(operation);
     this.#recordLatency(operation.kind, isSlowed, durationNs);
     process.block(durationNs);
     const outcome = applyEffect();
+    this.onCall?.('after', operation);
+    requireAlive(process);
     if (!outcome.ok) {
       throw outcome.error;
     }
@@ -232,5 +243,11 @@ function runOperation<T>({ kind, path, effect, onError }: FileOperation<T>, erro
     }
     const { code, message, remedy } = error;
     return failure(new ChaosError(code, `${kind} ${path}: ${message}`, { cause: error, remedy }));
+  }
+}
+
+function requireAlive(process: VirtualProcess): void {
+  if (!process.alive) {
+    throw new ProcessExitError('the process has exited');
   }
 }

@@ -53,6 +53,8 @@ export interface MemoryDisk {
   killAtCall(call: number | 'tear', kill: (callName: string) => void): () => void;
   /** Sets the function that is called whenever a sync begins. */
   onSync(listener: () => void): void;
+  /** Sets the function that is called just before each call, and just after its effect. */
+  onCall(listener: (when: 'before' | 'after', operation: DiskOperation) => void): void;
   /**
    * Injects a disk fault, such as slow or failing calls, until `heal` is called with the same
    * `fault` name. Several faults can be active at once.
@@ -138,6 +140,9 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     },
     killAtCall: (call, kill) =>
       call === 'tear' ? scheduler.killAtCall(1, kill, isTearableSync) : scheduler.killAtCall(call, kill),
+    onCall: (listener) => {
+      scheduler.onCall = listener;
+    },
     onSync: (listener) => {
       scheduler.onSync = listener;
     },

@@ -10,6 +10,8 @@ import { find, findDirectory, type Inode, StoredDirectory, StoredFile } from './
 export interface DiskOperation {
   readonly kind: DiskOperationKind;
   readonly path: string;
+  /** Only for a rename: the file's new path. */
+  readonly newPath?: string;
   /** The number of bytes to write; 0 for all other operations. */
   readonly byteCount: number;
 }

@@ -315,9 +315,10 @@ class ProcessFiles implements Operations {
   }
 
   rename(from: string, to: string): FileOperation<void> {
-    return fileOperation('rename', from, () =>
+    const operation = fileOperation('rename', from, () =>
       this.#updateParent(from, () => this.#updateParent(to, () => rename(this.#root, splitPath(from), splitPath(to)))),
     );
+    return { ...operation, newPath: to };
   }
 
   link(from: string, to: string): FileOperation<void> {

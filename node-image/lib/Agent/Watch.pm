@@ -1,0 +1,50 @@
+# Records a node's events, such as `rename /data/db`, and finds the one at which a breakpoint is set. src/cluster/breakpoints.ts defines both.
+package Agent::Watch;
+
+use strict;
+use warnings;
+
+use constant MAX_EVENTS => 5000;
+
+# `$when` is `before` or `after`. The pattern is in hexadecimal, because it may have spaces. Without arguments, the watch only records.
+sub new {
+  my ($class, $when, $nth, $hex_pattern) = @_;
+  return bless { events => [], when => $when, remaining => $nth, regex => $when && _regex_of(pack 'H*', $hex_pattern) }, $class;
+}
+
+# The groups are atomic, so that many stars cannot make the match slow.
+sub _regex_of {
+  my ($pattern) = @_;
+  my ($head, @parts) = map { quotemeta } split /[*]/, $pattern, -1;
+  my $tail   = @parts ? '.*' . pop @parts : '';
+  my $middle = join '', map { "(?>.*?$_)" } @parts;
+  return qr/^$head$middle$tail\z/;
+}
+
+# Must be called before each event, and again after it.
+sub observe {
+  my ($self, $when, $event) = @_;
+  if (!$self->{regex}) {
+    push @{ $self->{events} }, $event if $when eq 'before' && @{ $self->{events} } < MAX_EVENTS;
+  }
+  elsif ($when eq $self->{when} && $event =~ $self->{regex} && --$self->{remaining} == 0) {
+    $self->{is_reached} = 1;
+    $self->{events}     = [$event];
+  }
+  return;
+}
+
+# A breakpoint ends with its process. The agent may have exited too, and then nobody would release the next one.
+sub disarm {
+  my ($self) = @_;
+  @{$self}{qw(is_reached remaining)} = (0, 0);
+  return;
+}
+
+# Returns the events since the last call. With a breakpoint, that is only the event at which it was reached.
+sub take_events {
+  my ($self) = @_;
+  return splice @{ $self->{events} };
+}
+
+1;

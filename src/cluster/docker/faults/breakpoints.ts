@@ -1,0 +1,22 @@
+import type { Breakpoint, Breakpoints, Watch } from '../../breakpoints.ts';
+import type { AgentLink } from '../../containers/agent-link.ts';
+
+/** Sets breakpoints through the agents of nodes that the launcher has started. */
+export function agentBreakpoints(linkOf: (node: string) => AgentLink): Breakpoints {
+  let watchCount = 0;
+  const watch = async (node: string, breakpoint: Breakpoint | null, onReached?: () => void): Promise<Watch> => {
+    const watchId = ++watchCount;
+    await linkOf(node).request('watch', { watchId, breakpoint });
+    return {
+      take: async () => {
+        const events = await linkOf(node).request('takeEvents', { watchId });
+        if (events.length > 0) {
+          onReached?.();
+        }
+        return events;
+      },
+      end: async () => void (await linkOf(node).request('unwatch', { watchId })),
+    };
+  };
+  return { record: (node) => watch(node, null), set: watch };
+}

@@ -1,0 +1,72 @@
+import type { Breakpoint, Breakpoints, Watch } from '../breakpoints.ts';
+
+type EventListener = (when: Breakpoint['when'], event: string) => void;
+
+/** The calls of a simulated disk that are events, by the names that they have in a container. */
+const eventNames: Readonly<Partial<Record<string, string>>> = {
+  write: 'write',
+  fdatasync: 'sync',
+  'sync-directory': 'sync',
+  truncate: 'truncate',
+  rename: 'rename',
+  remove: 'remove',
+};
+
+/** The events of one simulated node. */
+export class NodeEvents {
+  readonly #listeners = new Set<EventListener>();
+
+  emitCall(when: Breakpoint['when'], kind: string, path: string): void {
+    for (const listener of this.#listeners) {
+      if (kind in eventNames) {
+        listener(when, `${eventNames[kind]} ${path.startsWith('/') ? '' : '/'}${path}`);
+      }
+    }
+  }
+
+  emitOutput(when: Breakpoint['when'], text: string): void {
+    for (const listener of this.#listeners) {
+      for (const line of text.split('\n')) {
+        listener(when, `log ${line.replaceAll('\t', ' ')}`);
+      }
+    }
+  }
+
+  /** Keeps the events that `isKept` selects, and calls `onKept` for each. */
+  watch(isKept: (...args: Parameters<EventListener>) => boolean, onKept?: () => void): Watch {
+    const events: string[] = [];
+    const listener: EventListener = (when, event) => {
+      if (isKept(when, event)) {
+        events.push(event);
+        onKept?.();
+      }
+    };
+    this.#listeners.add(listener);
+    return { take: async () => events.splice(0), end: async () => void this.#listeners.delete(listener) };
+  }
+}
+
+export function simulatedBreakpoints(eventsOf: (node: string) => NodeEvents): Breakpoints {
+  return {
+    record: async (node) => eventsOf(node).watch((when) => when === 'before'),
+    set: async (node, breakpoint, onReached) => {
+      let remaining = breakpoint.nth ?? 1;
+      return eventsOf(node).watch(
+        (when, event) => when === breakpoint.when && matches(breakpoint.event, event) && --remaining === 0,
+        onReached,
+      );
+    },
+  };
+}
+
+/** A regular expression with as many stars could take exponential time. */
+function matches(pattern: string, event: string): boolean {
+  // No event has a line break, so these anchor the pattern at both ends.
+  const text = `\n${event}\n`;
+  let offset = 0;
+  return `\n${pattern}\n`.split('*').every((part) => {
+    const index = text.indexOf(part, offset);
+    offset = index + part.length;
+    return index >= 0;
+  });
+}

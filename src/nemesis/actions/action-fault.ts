@@ -1,0 +1,160 @@
+// Runs one action, alone or with a fault at a breakpoint. `checker/health/actions.ts` reads what
+// this file reports as observed.
+
+import * as v from 'valibot';
+import { present } from '../../base/assert.ts';
+import { UsageError } from '../../base/errors.ts';
+import { nowMs, sleep, withTimeout } from '../../base/ports/clock.ts';
+import { redact } from '../../base/secrets/secrets.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { nodeActionsOf } from '../../system/actions.ts';
+import { TestedNode } from '../../system/tested-node.ts';
+import { waitForBreakpoint } from '../breakpoint-wait.ts';
+import { kill } from '../faults/kill.ts';
+import { pause } from '../faults/pause.ts';
+import { power } from '../faults/power.ts';
+import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
+import { parseChoice } from '../options.ts';
+import { targetedNodes } from '../targets.ts';
+import { pointsOf } from './action-points.ts';
+
+export const innerFaults = ['kill', 'power', 'pause'] as const;
+
+const strikeSchema = v.object({
+  fault: v.picklist(innerFaults),
+  node: v.string(),
+  when: v.picklist(['before', 'after']),
+  event: v.string(),
+  nth: v.optional(v.number()),
+});
+const targetSchema = v.object({
+  action: v.string(),
+  node: v.string(),
+  /** In a rehearsal, the nodes whose events are recorded. */
+  recorded: v.optional(v.array(v.string())),
+  strike: v.optional(strikeSchema),
+});
+
+export type ActionTarget = v.InferOutput<typeof targetSchema>;
+type Strike = v.InferOutput<typeof strikeSchema>;
+
+const actionTimeoutMs = 10_000;
+/** How long a rehearsal records before the action, and how long work may follow the response. */
+const baselineMs = 400;
+const followUpMs = 700;
+const maxQuotedChars = 300;
+
+export function createActionFault(stored: FaultTarget, cluster: Cluster): Fault {
+  if (!v.is(targetSchema, stored)) {
+    const remedy = 'Replay a run that was recorded by this version of raft-chaos.';
+    throw new UsageError('bad-plan', `${JSON.stringify(stored)} is not the target of an action`, { remedy });
+  }
+  const { action, node, recorded = [], strike } = stored;
+  parseChoice(action, [...nodeActionsOf(cluster.system).keys()], 'action');
+  targetedNodes({ nodes: [node, ...recorded] }, cluster);
+  return strike === undefined ? plainAction(stored, cluster) : interruptedAction(stored, strike, cluster);
+}
+
+/** Resolves to the action's error, or to null if it succeeds. */
+async function runAction({ action, node }: ActionTarget, cluster: Cluster): Promise<string | null> {
+  const run = present(nodeActionsOf(cluster.system).get(action), 'the system has this action');
+  const call = async () => run(new TestedNode(node, cluster, actionTimeoutMs), cluster.plan);
+  try {
+    await withTimeout(cluster.clock, actionTimeoutMs, call());
+    return null;
+  } catch (thrown) {
+    return quote(String((thrown as Partial<Error> | null)?.message ?? thrown));
+  }
+}
+
+const quote = (text: string): string => redact(text).slice(0, maxQuotedChars);
+
+function evidenceOf({ action, node }: ActionTarget, error: string | null): Evidence {
+  const outcome = error === null ? 'succeeded' : `failed: ${error}`;
+  return { evidence: [`${node}: ${action} ${outcome}`], effective: error === null, observed: { error } };
+}
+
+function plainAction(target: ActionTarget, cluster: Cluster): Fault {
+  return {
+    description: `${target.action} on ${target.node}`,
+    leavesQuorum: true,
+    hit: [],
+    inject: async () => {
+      const error = await (target.recorded === undefined ? runAction : rehearse)(target, cluster);
+      pointsOf(cluster, target.action).hasFailed ||= error !== null;
+      return evidenceOf(target, error);
+    },
+    heal: async () => ({ evidence: [], effective: false, observed: {} }),
+  };
+}
+
+async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string | null> {
+  const { action, recorded = [] } = target;
+  const breakpoints = present(cluster.breakpoints, 'the cluster has breakpoints');
+  const watches = await Promise.all(recorded.map((node) => breakpoints.record(node)));
+  const takeAfter = async (delayMs: number) => {
+    await sleep(cluster.clock, delayMs * cluster.timeScale);
+    return Promise.all(watches.map((watch) => watch.take()));
+  };
+
+  const before = await takeAfter(baselineMs);
+  const error = await runAction(target, cluster);
+  const during = await takeAfter(0);
+  const after = await takeAfter(error === null ? followUpMs : 0);
+  await Promise.all(watches.map((watch) => watch.end()));
+
+  if (error === null) {
+    pointsOf(cluster, action).learn(
+      watches.map((_, i) => ({ before: before[i]!, during: during[i]!, after: after[i]! })),
+    );
+  }
+  return error;
+}
+
+/** A node that misses the breakpoint gets its fault afterwards, because the history announced it. */
+function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster): Fault {
+  const { clock, pauseMethods } = cluster;
+  const inner = { kill, power, pause }[fault].createFault(
+    { nodes: [node], signal: 'kill', method: pauseMethods[0] },
+    cluster,
+  );
+  const { when, event, nth = 1 } = breakpoint;
+  const point = `${when} ${event}${nth > 1 ? ` (#${nth})` : ''}`;
+
+  const inject = async (name: string): Promise<Evidence> => {
+    let injection: Promise<Evidence> | undefined;
+    let response: Evidence | undefined;
+    let endMs = Number.POSITIVE_INFINITY;
+    const onReached = (): Promise<Evidence> => {
+      injection ??= inner.inject(name);
+      return injection;
+    };
+    const trigger = async (): Promise<void> => {
+      const error = await runAction(target, cluster);
+      // A failure that the fault has caused says nothing about the action.
+      response = error === null || injection === undefined ? evidenceOf(target, error) : undefined;
+      pointsOf(cluster, target.action).hasFailed ||= response?.effective === false;
+      endMs = nowMs(clock) + followUpMs * cluster.timeScale;
+    };
+
+    const reached = await waitForBreakpoint(
+      cluster,
+      node,
+      { ...breakpoint, trigger, onReached },
+      () => nowMs(clock) > endMs,
+    );
+    if (reached === null) {
+      pointsOf(cluster, target.action).recordMiss();
+    }
+    const { evidence, effective, observed } = await onReached();
+    const outcome = response?.evidence ?? [`${target.node}: ${target.action} was interrupted`];
+    const place =
+      reached === null ? 'missed the breakpoint, so the fault came later' : `stopped ${when} ${quote(reached)}`;
+    return {
+      evidence: [...outcome, `${node}: ${place}`, ...evidence],
+      effective,
+      observed: { ...observed, ...response?.observed, reached: reached !== null },
+    };
+  };
+  return { ...inner, description: `${target.action} on ${target.node}, ${fault} ${node}: ${point}`, inject };
+}

@@ -1,0 +1,131 @@
+import { UsageError } from '../../base/errors.ts';
+import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
+import type { Breakpoint } from '../../cluster/breakpoints.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import { findLeader, nodeStatus } from '../../cluster/status.ts';
+import { nodeActionsOf } from '../../system/actions.ts';
+import { type ActionTarget, createActionFault, innerFaults } from '../actions/action-fault.ts';
+import { pointsOf } from '../actions/action-points.ts';
+import { leaderTimeoutMs } from '../inject.ts';
+import type { ChooseTarget, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
+import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { parseNodesOption } from '../targets.ts';
+
+const faultChoices = [...innerFaults, 'none'] as const;
+type FaultChoice = (typeof faultChoices)[number];
+
+/** The nemesis that runs an operator's actions, and interrupts them. */
+export const action: NemesisKind = {
+  name: 'action',
+  summary: "runs the system's actions, such as a compaction, and injects faults inside them",
+  options: {
+    name: 'the action (default: each, in random order)',
+    nodes: 'the nodes that may run it and get the fault, such as n2 or n2+n3',
+    fault: `one of ${faultChoices.join(', ')} (default: those that the system survives, or kill if the event is given)`,
+    before:
+      'the event that the fault precedes, such as "rename */db" or "log *compacted*" (default: each that the action causes)',
+    after: 'the event that the fault follows; use instead of before=',
+    nth: 'the number of that event, counted from the start of the action (1)',
+  },
+  create: createChooser,
+  missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),
+  isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
+  createFault: createActionFault,
+  randomOptions: () => ({}),
+};
+
+/** Whether the options ask for faults inside actions, which are otherwise injected if possible. */
+export function demandsStrikes({ fault = 'none', before, after }: Readonly<Record<string, string>>): boolean {
+  return fault !== 'none' || (before ?? after) !== undefined;
+}
+
+function parseBreakpoint(options: NemesisOptions): Breakpoint | null {
+  const [when, second] = (['before', 'after'] as const).filter((option) => options.has(option));
+  if (when === undefined && !options.has('nth')) {
+    return null;
+  }
+  const refusal = (problem: string) =>
+    new UsageError('bad-nemesis', `nemesis action: ${problem}`, {
+      remedy: 'Write it like "action:fault=kill:before=rename */db".',
+    });
+  if (when === undefined || second !== undefined || options.get('fault') === 'none') {
+    throw refusal('a breakpoint needs a fault, and either before= or after=');
+  }
+  const event = options.get(when) ?? '';
+  if (!/^(\*|(write|sync|truncate|rename|remove|log)[ *])/.test(event)) {
+    throw refusal(`${when}=${event} is not write, sync, truncate, rename, remove or log, followed by a pattern`);
+  }
+  return { when, event, nth: Math.floor(parseNumberOption('action', 'nth', options.get('nth') ?? '1', 1, 1_000_000)) };
+}
+
+function createChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
+  const { random, knownLeader } = context;
+  const namedNodes = parseNodesOption(options, 'action', context);
+  const [namedFault] = allowedChoices(options, 'fault', faultChoices, []);
+  const breakpoint = parseBreakpoint(options);
+  const fixedFault = namedFault ?? (breakpoint === null ? undefined : 'kill');
+  let names: ShuffledCycle<string> | undefined;
+  let faults: ShuffledCycle<FaultChoice> | undefined;
+  let lastHit: string | undefined;
+
+  return async (cluster, first): Promise<ActionTarget> => {
+    names ??= new ShuffledCycle(allowedChoices(options, 'name', [...nodeActionsOf(cluster.system).keys()]), random);
+    faults ??= new ShuffledCycle(fixedFault === undefined ? defaultFaults(cluster) : [fixedFault], random);
+    if (lastHit !== undefined && knownLeader === undefined) {
+      await awaitReturn(cluster, lastHit);
+    }
+    lastHit = undefined;
+
+    const name = names.next();
+    const points = pointsOf(cluster, name);
+    const preferred = points.hasFailed ? await currentLeader(cluster, context) : first;
+    const shuffled = random.shuffle(namedNodes ?? servingNodes(cluster));
+    const node = shuffled.find((candidate) => candidate === preferred) ?? shuffled[0]!;
+    const peer = shuffled.find((candidate) => candidate !== node) ?? node;
+
+    const fault = faults.next();
+    if (fault === 'none') {
+      return { action: name, node };
+    }
+    const point = breakpoint === null ? points.next(random, fault !== 'pause') : { breakpoint, isOnPeer: false };
+    if (point === null) {
+      return { action: name, node, recorded: [...new Set([node, peer])] };
+    }
+    lastHit = point.isOnPeer ? peer : node;
+    return { action: name, node, strike: { fault, node: lastHit, ...point.breakpoint } };
+  };
+}
+
+async function currentLeader(cluster: Cluster, { knownLeader }: NemesisContext): Promise<string | null> {
+  return knownLeader === undefined ? findLeader(cluster, leaderTimeoutMs) : knownLeader();
+}
+
+/**
+ * Crashes find the most, so they get most turns. A limited claim such as `kill:target=one` allows
+ * none, because that nemesis may have another node down at the time.
+ */
+function defaultFaults({ breakpoints, system }: Cluster): readonly FaultChoice[] {
+  const { survives = ['kill', 'pause'] } = system;
+  const turns = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;
+  return [...turns.filter((fault) => breakpoints !== null && survives.includes(fault)), 'none'];
+}
+
+const returnTimeoutMs = 15_000;
+const returnPollMs = 100;
+const statusTimeoutMs = 1000;
+
+/** Waits for a node that the last fault hit, because an action that cannot begin tests nothing. */
+async function awaitReturn(cluster: Cluster, node: string): Promise<void> {
+  const { clock, system, timeScale } = cluster;
+  await pollUntil(clock, returnPollMs * timeScale, deadlineAfter(clock, returnTimeoutMs * timeScale), async () => {
+    const { state, connection } = await cluster.observe(node);
+    // It is no use to wait for a node that another fault has stopped.
+    if (state !== 'running') {
+      return true;
+    }
+    if (system.status === undefined) {
+      return connection === 'accepted' || null;
+    }
+    return (await nodeStatus(cluster, node, statusTimeoutMs)) && findLeader(cluster, statusTimeoutMs);
+  });
+}
