@@ -31,7 +31,7 @@ export interface HealthyWindow {
  * for up to `startNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
-  const faults = extractFaults(history).flatMap((fault) => withStartup(fault, history, startNs));
+  const faults = extractFaults(history).filter(mayExcuse).flatMap((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
@@ -55,6 +55,19 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
     }
     return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
   });
+}
+
+const slowActionNs = 1e9;
+
+/**
+ * Frequent actions would cut every window short. So one without a fault counts only if it succeeded
+ * after a long time, in which it may have rightly blocked its node.
+ */
+function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord): boolean {
+  if (action === undefined || action.fault !== undefined) {
+    return true;
+  }
+  return action.error === null && injectedTime - startTime >= slowActionNs;
 }
 
 /** The part of a run in which the history shows which nodes are healthy, and progress is due. */
