@@ -65,15 +65,15 @@ export function findEpisodes(history: readonly Operation[]): Episode[] {
   const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
   const reactions = eventsOf(events, 'reaction');
   const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
-  // An action without a fault neither causes an election nor ends the aftermath of a fault.
+  // An action without a fault neither causes an election nor ends the aftermath of one.
   const disruptions = groups.filter(({ first: { action } }) => action === undefined || action.fault !== undefined);
-  const nextStartNs = (timeNs: number): number =>
-    disruptions[binarySearch(0, disruptions.length, (i) => disruptions[i]!.first.startTime > timeNs)]?.first
-      .startTime ?? never;
 
   return groups.map((group) => {
     const { first, healedNs, hardCase } = group;
     const startNs = first.startTime;
+    const later = first.action === undefined ? disruptions : groups;
+    const nextStartNs = (timeNs: number): number =>
+      later[binarySearch(0, later.length, (i) => later[i]!.first.startTime > timeNs)]?.first.startTime ?? never;
     const aftermathNs = first.action && !first.action.fault ? 0 : maxAftermathNs;
     const limitNs = Math.min(healedNs + aftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
     const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));

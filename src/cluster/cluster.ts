@@ -30,8 +30,8 @@ import {
   type WriteDelay,
 } from '../system/definition.ts';
 import type { FlippedBit, TriggerStep } from '../system/observer.ts';
-import type { Maintenance } from './maintenance.ts';
 import type { Breakpoints } from './breakpoints.ts';
+import type { Maintenance } from './maintenance.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
 export interface Link {

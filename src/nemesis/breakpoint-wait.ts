@@ -1,5 +1,5 @@
 import { present } from '../base/assert.ts';
-import { sleep } from '../base/ports/clock.ts';
+import { sleep, withTimeout } from '../base/ports/clock.ts';
 import type { Breakpoint } from '../cluster/breakpoints.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 
@@ -7,11 +7,19 @@ import type { Cluster } from '../cluster/cluster.ts';
 export interface BreakpointWait extends Breakpoint {
   /** Starts the work that leads to the breakpoint, once that is set. A rejection is ignored. */
   readonly trigger?: (() => Promise<unknown>) | undefined;
-  /** Runs while the node is at the breakpoint. In a simulation, only until its first `await`. */
+  /**
+   * Runs while the node is at the breakpoint: for up to 2 seconds in Docker, and until its first
+   * `await` in a simulation.
+   */
   readonly onReached?: (() => Promise<unknown>) | undefined;
 }
 
-const pollIntervalMs = 5;
+const pollIntervalMs = 10;
+/**
+ * A thread in a held system call can be killed, but not stopped. So a pause completes only after
+ * the release, and so does a kill that is queued behind the pause of another fault.
+ */
+const maxHoldMs = 2000;
 
 /** Resolves to the event that reached the breakpoint, or to null once `isOver` is true. */
 export async function waitForBreakpoint(
@@ -20,7 +28,7 @@ export async function waitForBreakpoint(
   { trigger, onReached, ...breakpoint }: BreakpointWait,
   isOver: () => boolean,
 ): Promise<string | null> {
-  let reaction: Promise<unknown> | undefined;
+  let reaction: Promise<unknown> = Promise.resolve();
   const react = async () => onReached?.();
   const watch = await present(breakpoints, 'the cluster has breakpoints').set(node, breakpoint, () => {
     reaction = react();
@@ -28,17 +36,17 @@ export async function waitForBreakpoint(
     reaction.catch(() => undefined);
   });
 
+  let event: string | undefined;
   try {
     trigger?.().catch(() => undefined);
-    for (;;) {
-      const [event = null] = await watch.take();
-      if (event !== null || isOver()) {
-        await reaction;
-        return event;
-      }
+    while (event === undefined && !isOver()) {
       await sleep(clock, pollIntervalMs);
+      [event] = await watch.take();
     }
+    await withTimeout(clock, maxHoldMs, reaction).catch(() => undefined);
   } finally {
     await watch.end();
   }
+  await reaction;
+  return event ?? null;
 }

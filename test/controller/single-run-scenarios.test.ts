@@ -141,3 +141,12 @@ it('makes half of the clients wait out a pause, while the others time out', asyn
   const unknown = operations.filter(({ type, process }) => type === 'info' && process !== 'nemesis');
   expect(new Set(unknown.map(({ process }) => Number(process) % 2))).toEqual(new Set([1]));
 });
+
+it('mixes actions into every scenario, even if `survives` omits them', () => {
+  const specs = series({}, { survives: ['kill', 'pause', 'partition'], actions: { compact: async () => {} } });
+  expect(specs[1]?.scenario).toBe('actions');
+  const faults = specs.map(({ nemeses }) =>
+    nemeses.filter(({ name }) => name === 'action').map(({ options }) => options['fault'] ?? 'any'),
+  );
+  expect(faults).toEqual([['any'], ['any'], ['none'], ['none'], ['none']]);
+});

@@ -178,7 +178,17 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
         'file upgraded',
       ),
   },
-  actions: ({ probe }) => expectUsageError(probe('actions: { transferLeadershp: () => {} }'), 'transferLeadership'),
+  actions: async ({ probe, backend }) => {
+    const actions = `actions: {
+      echo: async (node) => node.get('/note/' + (await node.exec(['echo', '-n', 'echoed']))),
+      fail: (node) => node.exec(['sh', '-c', 'echo no >&2; exit 3']),
+    }`;
+    const outcome = await probe(actions, '--nemesis action:fault=none:every=0.2:times=2 --time-limit 20');
+    const reason = backend === 'sim' ? 'node.exec cannot run sh in a simulation' : 'sh exited with status 3: no';
+    expect(outcome.json.warnings).toContain(`the action fail never succeeded: ${reason}`);
+    expect(output(outcome, 'n1')?.includes('note echoed')).toBe(backend === 'docker');
+    await expectUsageError(probe('actions: { transferLeadershp: () => {} }'), 'transferLeadership');
+  },
   simulate: {
     sim: async ({ probe }) => {
       const outcome = await expectVerdict(probe(`${simulated}, ready: { node: (node) => node.get('/') }`), true);
@@ -295,7 +305,8 @@ const replacingRun = ({ probe }: Runner) =>
   );
 
 export const actionCases: Readonly<Record<keyof ClusterChanges, Case>> = {
-  removeMember: async (runner) => expect(output(await replacingRun(runner), 'n3')).toMatch(/file founder.*file joiner/s),
+  removeMember: async (runner) =>
+    expect(output(await replacingRun(runner), 'n3')).toMatch(/file founder.*file joiner/s),
   addMember: async (runner) => expect(output(await replacingRun(runner), 'n1')).toMatch(/remove-n3.*add-n3/s),
   changeMembers: async ({ probe }) =>
     expect(output(await probe(withActions, '--nemesis membership'), 'n1')).toContain('note members'),

@@ -31,7 +31,9 @@ export interface HealthyWindow {
  * for up to `startNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
-  const faults = extractFaults(history).filter(mayExcuse).flatMap((fault) => withStartup(fault, history, startNs));
+  const faults = extractFaults(history)
+    .filter(mayExcuse)
+    .flatMap((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),

@@ -114,10 +114,9 @@ async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string 
 /** A node that misses the breakpoint gets its fault afterwards, because the history announced it. */
 function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster): Fault {
   const { clock, pauseMethods } = cluster;
-  const inner = { kill, power, pause }[fault].createFault(
-    { nodes: [node], signal: 'kill', method: pauseMethods[0] },
-    cluster,
-  );
+  // The freezer gives up on a thread at a breakpoint, whereas a signal stays pending.
+  const method = pauseMethods.includes('signal') ? 'signal' : pauseMethods[0];
+  const inner = { kill, power, pause }[fault].createFault({ nodes: [node], signal: 'kill', method }, cluster);
   const { when, event, nth = 1 } = breakpoint;
   const point = `${when} ${event}${nth > 1 ? ` (#${nth})` : ''}`;
 

@@ -131,6 +131,8 @@ const systems = [
   styled('followers', 'bad-stuck', 'unique-ids'),
   styled('followers', 'bad-digest', 'unique-ids'),
   styled('followers', 'bad-unapplied', 'unique-ids'),
+  styled('compactor', 'ok-plain', 'set', { docker: true }),
+  styled('compactor', 'bad-remove-first', 'set'),
   styled('files', 'ok-plain', 'set'),
   styled('files', 'bad-no-sync', 'set'),
   styled('journal', 'ok-plain', 'set'),

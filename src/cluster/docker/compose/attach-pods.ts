@@ -134,7 +134,17 @@ async function composePod(
  * The disk operations. A container's last agent still serves them after the container stops, if a
  * sidecar holds its PID namespace.
  */
-const diskOperations: readonly AgentOperation[] = ['disk', 'stopDisk', 'diskReport', 'flipBit', 'flipBack', 'power', 'watch', 'takeEvents', 'unwatch'];
+const diskOperations: readonly AgentOperation[] = [
+  'disk',
+  'stopDisk',
+  'diskReport',
+  'flipBit',
+  'flipBack',
+  'power',
+  'watch',
+  'takeEvents',
+  'unwatch',
+];
 
 /** The maximum number of attempts to reach or replace an agent that fails to start or respond. */
 const maxAttempts = 5;
