@@ -1,19 +1,19 @@
+import { createHash } from 'node:crypto';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
-/**
- * Sends a request to the key-value store. Resolves to the response's text, or to null if the key
- * does not exist.
- */
-async function kvRequest({ host, port }: TestedNode, path: string, request: RequestInit = {}): Promise<string | null> {
-  const response = await fetch(`http://${host}:${port}/v1/kv/${path}`, request);
-  const text = await response.text();
-  if (response.status === 404) {
-    return null;
+/** Sends a request whose response need not be JSON. */
+async function send({ host, port }: TestedNode, method: string, path: string, content: string | null = null) {
+  const response = await fetch(`http://${host}:${port}/v1/${path}`, { method, body: content });
+  const body = await response.text();
+  // A missing key has the status 404, and an empty body.
+  if (!response.ok && !(response.status === 404 && path.startsWith('kv/'))) {
+    throw new Error(`status ${response.status}: ${body}`);
   }
-  if (!response.ok) {
-    throw new Error(`status ${response.status}: ${text}`);
-  }
-  return text;
+  return { body, index: Number(response.headers.get('x-consul-index')) };
+}
+
+interface Configuration {
+  readonly Servers: readonly { Node: string; Address: string; Leader: boolean; Voter: boolean }[];
 }
 
 /**
@@ -27,9 +27,10 @@ export default defineSystem({
     reads: { summary: 'the consistency mode', default: 'default', values: ['default', 'consistent', 'stale'] },
   },
   image: ({ version }) => ({ conda: [`consul=${version}`] }),
-  command: ({ name, host }, { nodes }) => [
+  command: ({ name, host, joins }, { nodes }) => [
     ...['consul', 'agent', '-server', `-node=${name}`, `-bind=${host}`, '-client=0.0.0.0', '-data-dir=/data'],
-    ...[`-bootstrap-expect=${nodes.length}`, '-retry-interval=1s', ...nodes.map((node) => `-retry-join=${node.host}`)],
+    ...(joins ? [] : [`-bootstrap-expect=${nodes.length}`]),
+    ...['-retry-interval=1s', ...nodes.map((node) => `-retry-join=${node.host}`)],
     // These are the timeouts that Consul recommends for production.
     '-hcl=performance { raft_multiplier = 1 }',
     '-hcl=disable_update_check = true',
@@ -37,16 +38,35 @@ export default defineSystem({
   port: 8500,
   nodes: 3,
   keepFiles: /^$/,
-  status: async (node, { nodes }) => {
-    const leader = await node.get<string>('/v1/status/leader');
-    return { isLeader: nodes.some(({ name, host }) => name === node.name && leader === `${host}:8300`) };
+  status: async (node) => {
+    const { Servers } = await node.get<Configuration>('/v1/operator/raft/configuration?stale');
+    return {
+      isLeader: Servers.some(({ Node, Leader }) => Leader && Node === node.name),
+      members: Servers.map(({ Node, Voter }) => ({ id: Node, role: Voter ? 'voter' : 'learner' })),
+      applied: async () => {
+        // A stale read shows this server's own keys, with the index of their last change.
+        const { body, index } = await send(node, 'GET', 'kv/?recurse&stale');
+        return { index, digest: createHash('sha1').update(body).digest('hex') };
+      },
+    };
+  },
+  actions: {
+    snapshot: (node) => send(node, 'GET', 'snapshot?stale'),
+    // The leader removes a server that has left. A new one joins by itself, through `-retry-join`.
+    removeMember: async (node, { name, host }) => {
+      await send(node, 'PUT', `agent/force-leave/${name}`);
+      const { Servers } = await node.get<Configuration>('/v1/operator/raft/configuration?consistent');
+      if (Servers.some(({ Address }) => Address === `${host}:8300`)) {
+        throw new Error(`${name} is still a member`);
+      }
+    },
   },
   version: async (node) => (await node.get<{ Config: { Version: string } }>('/v1/agent/self')).Config.Version,
   clients: {
     register: (node, { options: { reads } }) => ({
       read: async (key) =>
-        JSON.parse((await kvRequest(node, `${key}?raw${reads === 'default' ? '' : `&${reads}`}`)) ?? 'null'),
-      write: (key, value) => kvRequest(node, key, { method: 'PUT', body: String(value) }),
+        JSON.parse((await send(node, 'GET', `kv/${key}?raw${reads === 'default' ? '' : `&${reads}`}`)).body || 'null'),
+      write: (key, value) => send(node, 'PUT', `kv/${key}`, String(value)),
     }),
   },
 });

@@ -1,12 +1,14 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { defineSystem, type TestedNode } from 'raft-chaos';
+import { type ClusterInfo, defineSystem, type NodeDescriptor, type TestedNode } from 'raft-chaos';
 
-const opCodes = { create: 1, getData: 4, setData: 5, sync: 9 };
+const opCodes = { create: 1, getData: 4, setData: 5, sync: 9, reconfig: 16 };
 const noNode = -101;
 const nodeExists = -110;
 const anyVersion = -1;
+/** The length of a string that is null. */
+const absent = -1;
 /** Longer than a run, so that an idle client need not send pings. */
 const sessionTimeoutMs = 3_600_000;
 
@@ -71,11 +73,25 @@ async function open({ host, port }: TestedNode) {
   return { request, close: () => void socket.destroy() };
 }
 
-/** Resolves to the output of the `srvr` command. */
-async function serverStats({ host, port }: TestedNode): Promise<string> {
+/** Changes the members. Each argument is a list of servers, or `absent`. */
+async function reconfigure(node: TestedNode, joining: Field, leaving: Field): Promise<void> {
+  const { request, close } = await open(node);
+  const anyConfiguration = Buffer.alloc(8, 0xff);
+  await request('reconfig', joining, leaving, absent, anyConfiguration).finally(close);
+}
+
+const idOf = ({ name }: NodeDescriptor, { nodes }: ClusterInfo) => nodes.findIndex((node) => node.name === name) + 1;
+const serverLine = (node: NodeDescriptor, cluster: ClusterInfo) =>
+  `server.${idOf(node, cluster)}=${node.host}:2888:3888;2181`;
+
+function fourLetterWord({ host, port }: TestedNode, word: string): Promise<string> {
   const socket = connect({ host, port, signal: AbortSignal.timeout(2000) });
-  socket.write('srvr');
-  const stats = await text(socket);
+  socket.write(word);
+  return text(socket);
+}
+
+async function serverStats(node: TestedNode): Promise<string> {
+  const stats = await fourLetterWord(node, 'srvr');
   if (!stats.includes('Mode: ')) {
     throw new Error(`the server is not serving requests: ${stats}`);
   }
@@ -90,29 +106,40 @@ export default defineSystem({
   name: 'zookeeper',
   options: { before: { summary: 'what precedes each read', default: 'nothing', values: ['nothing', 'sync', 'write'] } },
   image: { packages: ['libzookeeper-java', 'default-jre-headless'] },
-  command: ({ name }, { nodes }) => [
-    ...['sh', '-c', `echo ${nodes.findIndex((node) => node.name === name) + 1} > /data/myid && exec "$@"`, 'sh'],
+  command: (node, cluster) => [
+    ...['sh', '-c', `echo ${idOf(node, cluster)} > /data/myid && exec "$@"`, 'sh'],
     ...['java', '-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'],
     ...['-cp', '/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar'],
     ...['org.apache.zookeeper.server.quorum.QuorumPeerMain', '/etc/zoo.cfg'],
   ],
   // The ticks and their limits are those of the example in the administrator's guide.
-  files: (_, { nodes }) => ({
+  files: (_, cluster) => ({
     '/etc/zoo.cfg': `tickTime=2000
 initLimit=5
 syncLimit=2
 dataDir=/data
-clientPort=2181
 maxClientCnxns=0
 maxSessionTimeout=${sessionTimeoutMs}
 admin.enableServer=false
-${nodes.map(({ host }, index) => `server.${index + 1}=${host}:2888:3888\n`).join('')}`,
+reconfigEnabled=true
+skipACL=yes
+4lw.commands.whitelist=srvr,hash
+${cluster.nodes.map((node) => `${serverLine(node, cluster)}\n`).join('')}`,
   }),
   port: 2181,
   nodes: 3,
   keepFiles: /^$/,
   failoverMs: 30_000,
-  status: async (node) => ({ isLeader: /Mode: (leader|standalone)/.test(await serverStats(node)) }),
+  status: async (node) => {
+    const isLeader = /Mode: (leader|standalone)/.test(await serverStats(node));
+    // A server notes the digest of its tree at every 128th transaction.
+    const [, zxid, digest] = /([\da-f]+): (-?\d+)\s*$/.exec(await fourLetterWord(node, 'hash')) ?? [];
+    return digest === undefined ? { isLeader } : { isLeader, applied: { index: Number(`0x${zxid}`), digest } };
+  },
+  actions: {
+    removeMember: (node, member, cluster) => reconfigure(node, absent, String(idOf(member, cluster))),
+    addMember: (node, member, cluster) => reconfigure(node, serverLine(member, cluster), absent),
+  },
   version: async (node) => /version: ([\d.]+)/.exec(await serverStats(node))?.[1] ?? 'unknown',
   clients: {
     register: async (node, { options: { before } }) => {

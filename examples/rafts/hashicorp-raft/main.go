@@ -1,13 +1,17 @@
-// A replicated list on hashicorp/raft. Usage: server SELF MEMBER...
+// A replicated list on hashicorp/raft. Usage: server SELF [MEMBER...]
+// Without members, it waits to be added to a cluster.
 package main
 
 import (
 	"encoding/json"
+	"fmt"
+	"hash/crc32"
 	"io"
 	"log"
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -66,7 +70,7 @@ func main() {
 	store := must(bolt.NewBoltStore("/data/raft.db"))
 	snapshots := must(raft.NewFileSnapshotStore("/data", 2, os.Stderr))
 	transport := must(raft.NewTCPTransport(string(address), nil, 3, 5*time.Second, os.Stderr))
-	if !must(raft.HasExistingState(store, store, snapshots)) {
+	if len(os.Args) > 2 && !must(raft.HasExistingState(store, store, snapshots)) {
 		var members raft.Configuration
 		for _, name := range os.Args[2:] {
 			id, address := member(name)
@@ -109,11 +113,15 @@ func main() {
 			role := map[raft.ServerSuffrage]string{raft.Voter: "voter", raft.Nonvoter: "learner"}[server.Suffrage]
 			members = append(members, map[string]any{"id": server.ID, "role": role})
 		}
+		messages := state.from(1)
+		digest := fmt.Sprint(crc32.ChecksumIEEE([]byte(strings.Join(messages, " "))))
 		return map[string]any{
 			"isLeader": isLeader, "term": term, "commitIndex": node.CommitIndex(), "lastIndex": node.LastIndex(),
 			"snapshotIndex": must(strconv.Atoi(node.Stats()["last_snapshot_index"])), "members": members,
+			"applied": map[string]any{"index": len(messages), "digest": digest},
 		}, nil
 	})
+	serve("POST /snapshot", func(*http.Request) (any, error) { return nil, node.Snapshot().Error() })
 	serve("POST /transfer/{name}", func(r *http.Request) (any, error) {
 		return nil, node.LeadershipTransferToServer(member(r.PathValue("name"))).Error()
 	})

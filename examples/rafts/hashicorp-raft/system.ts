@@ -16,12 +16,15 @@ export default defineSystem({
     execFileSync('go', ['build', '-o', 'server'], { cwd: import.meta.dirname, env });
     return { files: { '/usr/local/bin/server': './server' } };
   },
-  command: ({ name }, { nodes }) => ['server', name, ...nodes.map((node) => node.name)],
+  command: ({ name, joins }, { nodes }) => ['server', name, ...(joins ? [] : nodes.map((node) => node.name))],
   port: 8000,
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power', 'transfer', 'membership'],
   status: (node) => node.get('/status'),
   actions: {
+    snapshot: (node) => post(node, '/snapshot'),
+    removeMember: (leader, { name }) => post(leader, `/members/${name}/none`),
+    addMember: (leader, { name }) => post(leader, `/members/${name}/voter`),
     transferLeadership: (leader, to) => post(leader, `/transfer/${to.name}`),
     changeMembers: async (leader, { voters, learners }, { nodes }) => {
       const kept = [...voters, ...learners].map(({ name }) => name);
