@@ -1,9 +1,17 @@
-import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import type { DataFile } from '../maintenance.ts';
 import { getDataArchive } from './collect.ts';
+
+/** Logs are large, and `buffer` of node:stream/consumers would copy them repeatedly. */
+async function concat(stream: AsyncIterable<unknown>): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of stream) {
+    chunks.push(chunk as Buffer);
+  }
+  return Buffer.concat(chunks);
+}
 
 /**
  * Reads files through the engine, which also works for a stopped container. Rejects if a running
@@ -30,9 +38,9 @@ export async function readDataFiles(container: Docker.Container, pattern: RegExp
         const replacement = tar.pack();
         replacement.entry({ ...header, size: content.length }, Buffer.from(content));
         replacement.finalize();
-        await container.putArchive(await buffer(replacement), { path: '/' });
+        await container.putArchive(await concat(replacement), { path: '/' });
       };
-      files.push({ path, content: await buffer(entry), write });
+      files.push({ path, content: await concat(entry), write });
     }
   };
   // The cast is safe: `entries` is a writable stream, but its type comes from a different package.

@@ -9,7 +9,7 @@ export function damagesFiles({ name, options }: NemesisSpec): boolean {
   return name === 'disk' && 'files' in options;
 }
 
-/** Throws a UsageError if the nemesis damages files or changes members, and does not fit the run. */
+/** Throws a UsageError if damage to files or a change of members does not fit the run. */
 export function validateDataFault(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {
   const [problem] = problemsOf(nemesis, spec, system);
   if (problem !== undefined) {

@@ -138,9 +138,8 @@ async function whileDown(
 
 /** The target's `file` and `offset` are fractions, because a replay in Docker has other files. */
 function damageOne(files: readonly DataFile[], type: 'bitflip' | 'truncate', target: FaultTarget): readonly Damage[] {
-  // Databases preallocate their logs, so trailing zeros are no data.
   const candidates = files
-    .map((file) => ({ file, usedBytes: file.content.findLastIndex((byte) => byte !== 0) + 1 }))
+    .map((file) => ({ file, usedBytes: countUsedBytes(file.content) }))
     .filter(({ usedBytes }) => usedBytes > 0);
   const chosen = candidates[Math.floor(Number(target['file']) * candidates.length)];
   if (chosen === undefined) {
@@ -157,6 +156,16 @@ function damageOne(files: readonly DataFile[], type: 'bitflip' | 'truncate', tar
   const content = new Uint8Array(file.content);
   content[offset]! ^= 1 << bit;
   return [{ file, content, sentence: `flipped bit ${bit} of byte ${offset} of ${file.path}` }];
+}
+
+/** Databases preallocate their logs, so megabytes of trailing zeros are no data. */
+function countUsedBytes(content: Uint8Array): number {
+  const zeros = Buffer.alloc(4096);
+  let end = content.length;
+  while (end >= zeros.length && zeros.equals(content.subarray(end - zeros.length, end))) {
+    end -= zeros.length;
+  }
+  return content.subarray(0, end).findLastIndex((byte) => byte !== 0) + 1;
 }
 
 function rollBack(files: readonly DataFile[], copies: readonly DataFile[]): readonly Damage[] {

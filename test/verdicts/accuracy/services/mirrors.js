@@ -59,7 +59,10 @@ serve({
     store(`${set} ${element}`);
     await Promise.any(peers.map((peer) => call(peer, 'store', `${set} ${element}`)));
   },
-  read: (set) => [...records].filter((record) => record.startsWith(`${set} `)).map((record) => +record.split(' ')[1]),
+  read: (set) =>
+    [...records]
+      .filter((record) => record.startsWith(`${set} `))
+      .map((record) => Number.parseInt(record.split(' ')[1], 10) || 0),
   noteMember(node, change) {
     if (change.atMs > membership(node).atMs) {
       writeFileSync(`/data/member-${node}`, JSON.stringify(change));

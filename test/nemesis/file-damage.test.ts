@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest';
+import { pathPattern } from '../../src/nemesis/faults/file-damage.ts';
+import { runMirrors } from './mirrors.fixtures.ts';
+
+const flips = 'disk:files=*.log:fault=bitflip:every=0.5';
+
+it('matches globs against whole parts at the end of a path', () => {
+  const paths = ['/data/a/1.wal', '/data/snap/db', '/data/1.wal.tmp', '/data/1xwal', '/data/old-snap/db'];
+  expect(paths.filter((path) => pathPattern('*.wal+snap/db').test(path))).toEqual(paths.slice(0, 2));
+});
+
+it('does each kind of damage, and all nemeses hit the same minority', async () => {
+  const nemeses = ['bitflip', 'truncate', 'rollback'].map(
+    (type, at) => `disk:files=*.log:fault=${type}:at=${at + 1}:for=0.5`,
+  );
+  const { valid, faults, evidence } = await runMirrors('damaged', 'ok-plain', nemeses.join());
+  expect([valid, new Set(faults.flatMap(({ hit }) => hit)).size]).toEqual([true, 1]);
+  expect(evidence).toMatch(/flipped bit.*truncated.*older copy/s);
+});
+
+it('lets a damaged node refuse to start, and says so', async () => {
+  const { valid, warnings, evidence } = await runMirrors('damaged', 'ok-fail-stop', `${flips}:nodes=n2`);
+  expect([valid, evidence]).toEqual([true, expect.stringContaining('n2: repaired')]);
+  expect(warnings).toContainEqual(expect.stringMatching(/n2 refuses to start.*checksum mismatch/));
+});
+
+it('finds data that the damage has invented', async () => {
+  expect((await runMirrors('damaged', 'bad-no-checksum', flips)).valid).toBe(false);
+});
+
+it('is not valid if no file matches', async () => {
+  expect((await runMirrors('damaged', 'ok-plain', 'disk:files=*.wal')).valid).toBe('unknown');
+});
+
+it.each([
+  [`${flips}:nodes=n1+n2`, /minority/],
+  [`${flips}:nodes=n1,${flips}:nodes=n2`, /same nodes/],
+  [`${flips}:target=all`, /target=/],
+  [`${flips},membership`, /membership/],
+])('refuses %s', async (nemeses, pattern) => {
+  await expect(runMirrors('replaced', 'ok-plain', nemeses)).rejects.toThrow(pattern);
+});
