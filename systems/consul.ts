@@ -54,10 +54,10 @@ export default defineSystem({
     snapshot: (node) => send(node, 'GET', 'snapshot?stale'),
     // The leader removes a server that has left. A new one joins by itself, through `-retry-join`.
     removeMember: async (node, { name, host }) => {
-      await send(node, 'PUT', `agent/force-leave/${name}`);
       const { Servers } = await node.get<Configuration>('/v1/operator/raft/configuration?consistent');
       if (Servers.some(({ Address }) => Address === `${host}:8300`)) {
-        throw new Error(`${name} is still a member`);
+        await send(node, 'PUT', `agent/force-leave/${name}`);
+        throw new Error(`${name} is still leaving`);
       }
     },
   },

@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { pathPattern } from '../../src/nemesis/faults/file-damage.ts';
-import { runMirrors } from './mirrors.fixtures.ts';
+import { drawnSpecOf } from '../support/spec.ts';
+import { moduleOf, runMirrors } from './mirrors.fixtures.ts';
 
 const flips = 'disk:files=*.log:fault=bitflip:every=0.5';
 
@@ -32,11 +34,19 @@ it('is not valid if no file matches', async () => {
   expect((await runMirrors('damaged', 'ok-plain', 'disk:files=*.wal')).valid).toBe('unknown');
 });
 
+it('keeps damage apart from the other faults in default runs', async () => {
+  const system = await loadSystem(moduleOf('damaged'));
+  const specs = Array.from({ length: 60 }, (_, seed) => drawnSpecOf({ backend: 'sim', system }, seed + 1));
+  const kinds = specs.map(({ nemeses }) => nemeses.map(({ name }) => name).join());
+  expect(new Set(kinds)).toEqual(new Set(['disk', 'kill']));
+});
+
 it.each([
   [`${flips}:nodes=n1+n2`, /minority/],
   [`${flips}:nodes=n1,${flips}:nodes=n2`, /same nodes/],
   [`${flips}:target=all`, /target=/],
   [`${flips},membership`, /membership/],
+  ['disk:files=*.log:fault=rollback,kill', /other faults/],
 ])('refuses %s', async (nemeses, pattern) => {
   await expect(runMirrors('replaced', 'ok-plain', nemeses)).rejects.toThrow(pattern);
 });

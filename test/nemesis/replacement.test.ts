@@ -13,7 +13,8 @@ it.each([
   ['pause:nodes=n1:at=1.8:for=4', /addMember failed.*has joined/s],
   ['partition:nodes=n3:at=1.8:for=2', /started again.*has joined/s],
 ])('repeats the step that fails under %s', async (fault, pattern) => {
-  const { valid, evidence } = await runMirrors('replaced', 'ok-plain', `${replaceN3},${fault}`);
+  const { valid, evidence, warnings } = await runMirrors('replaced', 'ok-plain', `${replaceN3},${fault}`);
+  expect(/while it joined/.test(String(warnings))).toBe(fault.startsWith('partition'));
   expect([valid, evidence]).toEqual([true, expect.stringMatching(pattern)]);
 });
 

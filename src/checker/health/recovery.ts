@@ -2,6 +2,7 @@
 // event. This file turns that into a verdict and, if it is invalid, into the likeliest reason.
 
 import { addToList } from '../../base/multimap.ts';
+import { recordOf } from '../../base/value-checks.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
 import { type HarnessEvent, isEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -32,7 +33,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return { valid: false, reason: sentence, anomalies: [anomaly], stats: statsOf(value) };
   }
   // A time of null means "not within the timeout".
-  if (silentNodes(value).length > 0 || value.membersAfterMs === null) {
+  const hasFailed = silentNodes(value).length > 0 || value.membersAfterMs === null;
+  if (hasFailed && !isUnreplacedDown(value)) {
     return failedRecovery(history, recovery, machine);
   }
 
@@ -92,9 +94,21 @@ function describeStuck(nodes: readonly string[]): string {
   return `${formatList(nodes.toSorted())} responded, but did not catch up`;
 }
 
-function silentNodes({ answeredAfterMs, damaged = [], unreplaced, silent }: RecoveryValue): string[] {
-  const isExcused = (node: string) => damaged.includes(node) || (node === unreplaced?.node && silent?.[node]?.exited);
-  return Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null && !isExcused(node));
+function silentNodes({ answeredAfterMs, damaged = [] }: RecoveryValue): string[] {
+  return Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null && !damaged.includes(node));
+}
+
+/** Whether a replacement has left a node down. The others may need it, so they are not to blame. */
+function isUnreplacedDown({ unreplaced, silent }: RecoveryValue): boolean {
+  return unreplaced !== undefined && silent?.[unreplaced.node]?.exited === true;
+}
+
+/** A new node may exit if it cannot reach the cluster, but the cause may also be a bug. */
+export function joinWarnings(history: readonly Operation[]): readonly string[] {
+  return history
+    .filter(({ f }) => f === 'stop-membership')
+    .map(({ value }) => recordOf(recordOf(value)['observed'])['joinExit'])
+    .filter((sentence) => typeof sentence === 'string');
 }
 
 /** Describes each node that has stopped working after damage to its files, as it may. */

@@ -22,7 +22,12 @@ import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
-import { checkRecovery, damageWarnings, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
+import {
+  checkRecovery,
+  damageWarnings,
+  joinWarnings,
+  withStuckNodesUnrecovered,
+} from '../../checker/health/recovery.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
@@ -180,6 +185,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...uncheckedRules(history),
     ...restartWarnings(history),
     ...damageWarnings(history),
+    ...joinWarnings(history),
     ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
     ...coverage,
     ...skippedFeatures(history),

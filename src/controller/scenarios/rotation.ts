@@ -3,7 +3,8 @@
 
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
-import type { Plan, Scenario, ScenarioContext } from './scenario.ts';
+import { damagesFiles } from '../spec/validate-data-faults.ts';
+import type { Plan, Scenario, ScenarioContext, Turn } from './scenario.ts';
 import { fallbackNames, findScenario, scenarios } from './table.ts';
 
 /** The place of a seed in the rotations. */
@@ -44,8 +45,18 @@ export function planTurn({ scenario, seed, round }: Slot, context: ScenarioConte
   const turn = { ...context, round, random: seededRandom(seed).fork('scenario') };
   const plan = scenario.plan(turn);
   if (plan !== null) {
-    return { ...plan, scenario: scenario.name };
+    return { ...separateDamage(plan, turn), scenario: scenario.name };
   }
   const fallback = fallbackNames[context.mode];
-  return { ...present(findScenario(fallback)?.plan(turn), 'the fallback always has a plan'), scenario: fallback };
+  const fallbackPlan = present(findScenario(fallback)?.plan(turn), 'the fallback always has a plan');
+  return { ...separateDamage(fallbackPlan, turn), scenario: fallback };
+}
+
+/** A system that survives damaged files, and other faults, need not survive both at once. */
+function separateDamage(plan: Plan, { given, round }: Turn): Plan {
+  const { nemeses } = plan;
+  if (given.nemeses !== undefined || !nemeses.some(damagesFiles) || nemeses.every(damagesFiles)) {
+    return plan;
+  }
+  return { ...plan, nemeses: nemeses.filter((spec) => damagesFiles(spec) === (round % 2 === 0)) };
 }

@@ -1,6 +1,7 @@
 // Refuses the faults that take data from nodes wherever even a correct system could fail them.
 
 import { UsageError } from '../../base/errors.ts';
+import { allowsOneTarget } from '../../nemesis/faults/membership.ts';
 import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
 import { existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
 import type { RunSpec } from './run-spec.ts';
@@ -27,7 +28,7 @@ function problemsOf(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinitio
 }
 
 function* membershipProblems({ options }: NemesisSpec, spec: RunSpec, { actions }: SystemDefinition) {
-  const { shape, target = 'one', nodes = '' } = options;
+  const { shape } = options;
   const needed = shape === 'wipe' ? 'removeMember' : 'changeMembers';
   if (shape !== undefined && actions?.[needed] === undefined) {
     yield `needs actions.${needed}`;
@@ -38,7 +39,7 @@ function* membershipProblems({ options }: NemesisSpec, spec: RunSpec, { actions 
   if (spec.nodes.length < 3) {
     yield 'needs at least three nodes to replace one';
   }
-  if (nodes.includes('+') || !['one', 'leader'].includes(target)) {
+  if (!allowsOneTarget(new Map(Object.entries(options)))) {
     yield 'can replace only one node at a time';
   }
 }
@@ -53,6 +54,9 @@ function* damageProblems({ options }: NemesisSpec, spec: RunSpec, system: System
   }
   if (spec.nemeses.some(({ name }) => name === 'membership')) {
     yield 'cannot run with membership, which could leave no majority of undamaged nodes';
+  }
+  if (options['fault'] === 'rollback' && !spec.nemeses.every(damagesFiles)) {
+    yield 'cannot run with other faults, because a node cannot notice what it has forgotten';
   }
   if (system.observer !== undefined) {
     yield "cannot run with the system's observer, whose rules would blame a node for what it has lost";

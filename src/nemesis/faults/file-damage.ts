@@ -15,6 +15,7 @@ import type { DataFile, Maintenance } from '../../cluster/maintenance.ts';
 import type { ChooseTarget, Fault, FaultTarget, NemesisContext, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, parseNodesOption, targetedNodes } from '../targets.ts';
+import { hasExitedByItself } from './outage.ts';
 
 export const damageTypes = ['bitflip', 'truncate', 'rollback'] as const;
 /** The age of the copy that a rollback puts back. */
@@ -23,12 +24,16 @@ const copyAgeMs = 2000;
 export function damageChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
   const { random } = context;
   const files = options.get('files');
-  if (files === '' || options.has('target') || options.has('delay')) {
-    throw new UsageError('bad-nemesis', 'nemesis disk: files= takes a pattern, and neither target= nor delay=', {
-      remedy: 'Write it as in disk:files=*.wal. It hits one minority, which nodes= may name.',
-    });
+  if (!files || files.includes('**') || options.has('target') || options.has('delay')) {
+    throw new UsageError(
+      'bad-nemesis',
+      'nemesis disk: files= takes a pattern without **, and neither target= nor delay=',
+      {
+        remedy: 'Write it as in disk:files=*.wal. It hits one minority, which nodes= may name.',
+      },
+    );
   }
-  const types = new ShuffledCycle(allowedChoices(options, 'fault', damageTypes), random);
+  const types = new ShuffledCycle(allowedChoices(options, 'fault', damageTypes, ['bitflip', 'truncate']), random);
   const named = parseNodesOption(options, 'disk', context);
 
   return async (cluster) => ({
@@ -91,11 +96,11 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
     });
   };
 
-  const repairIfDead = async ([node, changes]: [string, readonly Damage[]]): Promise<readonly string[]> => {
-    const { state, detail } = await cluster.observe(node);
+  const repairIfExited = async ([node, changes]: [string, readonly Damage[]]): Promise<readonly string[]> => {
+    const { detail } = await cluster.observe(node);
     const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
     const reaction = `${node}: process ${detail}, last output: ${output}`;
-    if (state !== 'dead') {
+    if (!hasExitedByItself(detail)) {
       return [reaction];
     }
     const repairs = await whileDown(cluster, maintenance, node, async () =>
@@ -113,7 +118,7 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
       return { evidence, effective: damages.size > 0, observed: { damaged: [...damages.keys()] } };
     },
     heal: async () => {
-      const evidence = (await Promise.all([...damages].map(repairIfDead))).flat();
+      const evidence = (await Promise.all([...damages].map(repairIfExited))).flat();
       return { evidence, effective: false, stillActive: damages.size > 0 || undefined, observed: {} };
     },
   };

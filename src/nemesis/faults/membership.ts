@@ -14,7 +14,7 @@ import {
   requestMembership,
   restoreMembership,
 } from '../../cluster/membership.ts';
-import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
+import type { Fault, FaultTarget, NemesisKind, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import {
   isNodeList,
@@ -74,7 +74,7 @@ export const membership: NemesisKind = {
     const chooser = new NodeTargets(options, 'membership', context, targets);
     let shapes: ShuffledCycle<(typeof allShapes)[number]> | undefined;
     return async (cluster, first) => {
-      shapes ??= new ShuffledCycle(named.length > 0 ? named : defaultShapes(cluster), random);
+      shapes ??= new ShuffledCycle(named.length > 0 ? named : defaultShapes(cluster, options), random);
       const shape = shapes.next();
       const { target, nodes, ...note } = await chooser.choose(cluster, first);
       if (shape === 'wipe') {
@@ -100,9 +100,14 @@ export const membership: NemesisKind = {
   }),
 };
 
-function defaultShapes(cluster: Cluster): readonly (typeof allShapes)[number][] {
+/** Whether the options let a fault hit a single node, as a replacement does. */
+export function allowsOneTarget(options: NemesisOptions): boolean {
+  return !options.get('nodes')?.includes('+') && ['one', 'leader'].includes(options.get('target') ?? 'one');
+}
+
+function defaultShapes(cluster: Cluster, options: NemesisOptions): readonly (typeof allShapes)[number][] {
   const { changeMembers, removeMember } = cluster.system.actions ?? {};
-  const canWipe = removeMember !== undefined && servingNodes(cluster).length >= 3;
+  const canWipe = removeMember !== undefined && servingNodes(cluster).length >= 3 && allowsOneTarget(options);
   const shapes = changeMembers === undefined ? [] : membershipShapes;
   return canWipe ? ['wipe', ...shapes] : shapes;
 }

@@ -9,6 +9,11 @@ import { leavesQuorum } from '../targets.ts';
  */
 export const signals = ['kill', 'term'] as const;
 
+/** Whether a node's observed `detail` shows an exit that no kill or power cut has caused. */
+export function hasExitedByItself(detail: string): boolean {
+  return /^exited with (?!137)/.test(detail);
+}
+
 /** Returns a function that stops a node with the signal named in a recorded target. */
 export function createNodeStopper({ signal }: FaultTarget, cluster: Cluster): (node: string) => Promise<void> {
   const isKilled = parseChoice(signal, signals, 'signal') === 'kill';

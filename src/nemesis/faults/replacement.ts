@@ -18,6 +18,7 @@ import { findLeader, leaderStatus, nodeStatus } from '../../cluster/status.ts';
 import type { RecoveryValue } from '../../history/event-values.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
+import { hasExitedByItself } from './outage.ts';
 import { isServing } from './rolling.ts';
 
 const statusTimeoutMs = 1000;
@@ -85,6 +86,8 @@ class Replacement {
   /** A later fault may also wait for this replacement, and their steps must not overlap. */
   #isBusy = false;
   #requestCount = 0;
+  /** Describes the new node's last exit, of which the verdict warns. */
+  #joinExit: string | undefined;
   /** The commit index that the new node must reach. */
   #goalIndex: number | undefined;
 
@@ -117,7 +120,7 @@ class Replacement {
   takeEvidence(): Evidence {
     const evidence = [...this.#evidence].map((sentence) => `${this.node}: ${sentence}`);
     this.#evidence.clear();
-    return { evidence, effective: this.step !== 'remove', observed: { step: this.step } };
+    return { evidence, effective: this.step !== 'remove', observed: { step: this.step, joinExit: this.#joinExit } };
   }
 
   async #advanceUntil(isReached: () => boolean, deadline: Deadline): Promise<void> {
@@ -183,9 +186,10 @@ class Replacement {
     const { node } = this;
     const { detail } = await cluster.observe(node);
     // If another fault has killed the node, that fault restarts it.
-    if (/^exited with (?!137)/.test(detail)) {
+    if (hasExitedByItself(detail)) {
       const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
       this.obstacle = `it ${detail}, last output: ${output}`;
+      this.#joinExit = `${node} ${detail} while it joined, and was started again: ${output}`;
       this.#evidence.add(`started again, as it ${detail}`);
       await cluster.restart(node);
       return false;

@@ -41,7 +41,7 @@ const skipped = new Set();
 if (JOINS === 'true' && !existsSync('/data/joined')) {
   for (const peer of peers) {
     if (records.size > 0 || !(await call(peer, 'membership', NODE_NAME)).isMember) {
-      console.log('joined out of turn');
+      process.stdout.write('joined out of turn\n');
     }
   }
   for (const record of (await Promise.all(peers.map((peer) => call(peer, 'records')))).flat()) {
