@@ -8,7 +8,7 @@ type Mirrors = 'replaced' | 'damaged';
 export const moduleOf = (name: Mirrors) =>
   join(import.meta.dirname, `../verdicts/accuracy/systems/${name}-mirrors.mjs`);
 
-export async function runMirrors(name: Mirrors, style: string, nemeses: string, request: TestRequest = {}) {
+export async function runMirrors(name: Mirrors, style: string, nemeses: string, request: Partial<TestRequest> = {}) {
   const system = await loadSystem(moduleOf(name));
   const load = { timeLimitMs: 6000, rate: 15, finalRestart: 'none', ...request } as const;
   const spec = specOf({ backend: 'sim', system, systemOptions: { style }, nemeses: nemeses.split(','), ...load }, 1);
