@@ -67,7 +67,13 @@ export default defineSystem({
       await node.post('/v3/kv/compaction', { revision: header.revision, physical: true });
     },
     defragment: (node) => node.post('/v3/maintenance/defragment', {}),
-    snapshot: (node) => node.post('/v3/maintenance/snapshot', {}),
+    snapshot: async ({ host, port }) => {
+      const response = await fetch(`http://${host}:${port}/v3/maintenance/snapshot`, { method: 'POST' });
+      const body = await response.text();
+      if (!response.ok) {
+        throw new Error(body);
+      }
+    },
     transferLeadership: async (leader, to) =>
       leader.post('/v3/maintenance/transfer-leadership', { targetID: await memberId(leader, to) }),
     removeMember: async (node, member) => {

@@ -6,6 +6,7 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { defaultEvery } from '../../nemesis/schedule.ts';
 import { hasSchedule, type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { nodeActionsOf } from '../../system/actions.ts';
 import { dependenciesOf, existingNodesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
@@ -91,10 +92,12 @@ export function partitions(turn: Turn): Plan | null {
 /**
  * A node returns from far behind, while readers wait on it. Meanwhile the others restart: many
  * systems keep thousands of entries in memory for a slow follower, and only then send a snapshot.
+ * In the second half, the operator's actions run on the node while it catches up.
  */
 export function catchUp(turn: Turn): Plan | null {
   const roundS = 15;
-  const { timeLimitMs = 60_000 } = turn.given;
+  const actions = allows(turn, 'action') ? [...nodeActionsOf(turn.system).keys()] : [];
+  const { timeLimitMs = actions.length === 0 ? 60_000 : 90_000 } = turn.given;
   const roundCount = Math.floor(timeLimitMs / 1000 / roundS);
   if (roundCount === 0 || !allows(turn, 'partition')) {
     return null;
@@ -104,10 +107,12 @@ export function catchUp(turn: Turn): Plan | null {
   const nemeses = Array.from({ length: roundCount }, (_, round) => {
     const absent = nodes[round % nodes.length]!;
     const others = nodes.filter((node) => node !== absent).join('+');
-    const at = round * roundS + 3;
+    const at = round * roundS + 2;
+    const onReturn = { nodes: absent, fault: 'none', from: at + 9, until: at + 13, every: 0.1, for: 0.01 };
     return [
       nemesisSpec('partition', { nodes: absent, at, for: 9 }),
       ...(allows(turn, 'kill') ? [nemesisSpec('kill', { nodes: others, at: at + 5, for: 0.1 })] : []),
+      ...(round < roundCount / 2 ? [] : actions.map((name) => nemesisSpec('action', { name, ...onReturn }))),
     ];
   }).flat();
   return { nemeses, timeLimitMs, rate: 400, readers: { perNode: 6 } };
@@ -128,7 +133,9 @@ export function smallestCluster(turn: Turn): Plan | null {
 /** Each fault is short, and the next follows as soon as its node is back. */
 export function interruptedActions(turn: Turn): Plan {
   const { timeLimitMs = turn.backend === 'sim' ? 20_000 : 90_000 } = turn.given;
-  return { nemeses: [nemesisSpec('action', repeatSchedule(turn, 0.5, 0.1))], timeLimitMs };
+  // A real action takes milliseconds, in which writes must be in flight.
+  const load = turn.backend === 'docker' && { rate: 500 };
+  return { nemeses: [nemesisSpec('action', repeatSchedule(turn, 0.5, 0.1))], timeLimitMs, ...load };
 }
 
 /** Actions beside the faults of a scenario, such as a compaction while a replica is behind. */

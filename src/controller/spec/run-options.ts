@@ -201,7 +201,7 @@ export const codeOptions = {
     description:
       'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
     defaultDescription:
-      'partition,kill, or all that a replicated system supports; in Docker, user-defined systems take turns at five scenarios',
+      'partition,kill, or all that a replicated system supports; in Docker, user-defined systems take turns at several scenarios',
   },
 } as const satisfies OptionTable;
 

@@ -85,13 +85,24 @@ const reports = [
   },
   {
     // https://github.com/etcd-io/etcd/issues/20221, as pull request 21367 describes it
-    name: 'etcd 20221: after a progress notification, a watch on a future revision gets older events',
+    name: 'etcd 20221: a watch on a future revision gets a progress notification',
     check: checkWatch,
     kind: 'went-back',
     steps: (hasBug: boolean) => [
       update(2, { k: 2 }),
       watch(4),
-      receive({ progress: 2 }),
+      ...(hasBug ? [receive({ progress: 2 })] : []),
+      watch(2),
+      deliver([2, 'k', 2]),
+    ],
+  },
+  {
+    name: 'etcd 20221: a watch on a future revision gets older events',
+    check: checkWatch,
+    kind: 'went-back',
+    steps: (hasBug: boolean) => [
+      update(2, { k: 2 }),
+      watch(4),
       update(3, { k: 3 }),
       update(4, { k: 4 }),
       hasBug ? deliver([3, 'k', 3], [4, 'k', 4]) : deliver([4, 'k', 4]),

@@ -143,33 +143,54 @@ export function lostOnSingleNode(run) {
   return undefined;
 }
 
-/**
- * Finds a node that ended above (`sign` 1) or below (-1) another, and whose last crash before the
- * first divergence was inside an action that `accepts`.
- */
-function findShiftedNode({ history, crashes }, sign, accepts) {
-  const divergence = history.find(({ f, value }) => f === 'divergence' && value?.reports);
-  const indexes = history.findLast(({ f }) => f === 'replicas')?.value.indexes ?? {};
-  const revisions = Object.values(indexes);
-  const isShifted = (node) => revisions.filter((other) => Math.sign(indexes[node] - other) === sign).length >= 2;
-  const before = divergence?.index ?? history.length;
-
-  const node = Object.keys(indexes).find(isShifted);
-  const crash = crashes.findLast((candidate) => candidate.node === node && candidate.index < before);
-  // A node also looks as if it were behind if the others have got ahead, by #14685.
-  const mayOthersBeAhead = sign < 0 && crashes.some((other) => other.action === 'defragment');
-  if (crash === undefined || !accepts(crash.action) || mayOthersBeAhead) {
-    return undefined;
+/** The revisions that all three nodes gave to the same write of a register, and their last ones. */
+function revisionSamples({ history }) {
+  const byWrite = new Map();
+  for (const { type, f, key, value, node, version, index } of history) {
+    if (type === 'ok' && ['read', 'write'].includes(f) && version !== undefined) {
+      const id = `${key} ${value}`;
+      byWrite.set(id, { index, revisions: { ...byWrite.get(id)?.revisions, [node]: Number(version) } });
+    }
   }
-  return `${node} crashed (operation #${crash.index}), and the nodes ended at revisions ${revisions.join(', ')}`;
+  const atRest = history.filter(({ f }) => f === 'replicas').map(({ index, value }) => ({ index, revisions: value?.indexes ?? {} }));
+  return [...byWrite.values(), ...atRest].filter(({ revisions }) => Object.keys(revisions).length === 3);
 }
 
-export const reappliedAfterDefragment = (run) => findShiftedNode(run, 1, (action) => action === 'defragment');
-export const decreasedAfterCompaction = (run) => findShiftedNode(run, -1, (action) => action === 'compact');
-export const skippedEntry = (run) => findShiftedNode(run, -1, (action) => action !== 'compact');
+/**
+ * Finds the first node that got above (`sign` 1) or below (-1) two others that agree, if `accepts`
+ * the action in which it last crashed.
+ */
+function findShiftedNode(run, sign, accepts) {
+  const samples = revisionSamples(run);
+  const position = samples.findIndex(({ revisions }) => new Set(Object.values(revisions)).size > 1);
+  const { index, revisions = {} } = samples[position] ?? {};
+  const values = Object.values(revisions);
+  const node = Object.keys(revisions).find((name) => values.filter((other) => Math.sign(revisions[name] - other) === sign).length === 2);
 
-export function unexpectedPage({ anomalies }) {
-  return JSON.stringify(anomalies).match(/Page expected to be[^"\\]*/)?.[0];
+  const before = Math.min(index, run.history.find(({ f }) => f === 'divergence')?.index ?? index);
+  const crashes = run.crashes.filter((crash) => crash.index < before);
+  const recent = crashes.filter((crash) => crash.index > (samples[position - 1]?.index ?? 0));
+  const last = crashes.findLast((crash) => crash.node === node);
+  // A node also looks as if it were behind if the others have got ahead, by #14685.
+  const mayOthersBeAhead = sign < 0 && recent.some((crash) => crash.node !== node && crash.action === 'defragment');
+  if (last === undefined || new Set(values).size > 2 || !accepts(last.action) || mayOthersBeAhead) {
+    return undefined;
+  }
+  return `${node} crashed (operation #${last.index}), and then the revisions were ${JSON.stringify(revisions)}`;
+}
+
+const hasDeletes = ({ history }) => history.some(({ f }) => f === 'update');
+
+export const reappliedAfterDefragment = (run) => findShiftedNode(run, 1, (action) => action === 'defragment');
+export const decreasedAfterCompaction = (run) => findShiftedNode(run, -1, (action) => action === 'compact' && hasDeletes(run));
+export const skippedEntry = (run) => findShiftedNode(run, -1, () => !hasDeletes(run) && !defragmentedDuringSnapshot(run));
+
+export function defragmentedDuringSnapshot({ anomalies, logOf }) {
+  const overlaps = (node) => {
+    const steps = logOf(node).match(/(?<="msg":")(applying snapshot|restored mvcc store|starting defragment|finished defragment)(?=")/g) ?? [];
+    return /applying snapshot,starting|starting defragment,applying/.test(steps.join());
+  };
+  return anomalies.find(({ kind, nodes = [] }) => kind === 'node-crash' && nodes.some(overlaps))?.sentence.slice(0, 400);
 }
 
 export function staleAfterPause({ anomalies, history }) {
