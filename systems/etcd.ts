@@ -56,7 +56,8 @@ export default defineSystem({
     };
   },
   port: 2379,
-  // No files are kept, because etcd preallocates 128 MB for its log.
+  // No files are kept, because etcd preallocates 128 MB for its log. To look into a divergence,
+  // keep /db$/.
   keepFiles: /^$/,
 
   status,

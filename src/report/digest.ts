@@ -197,7 +197,7 @@ function nextCommand({ system, workload, backend, scenario }: RunSpec, untestedK
     workload.module !== null && `--workload ${shellQuote(workload.module)}`,
     ...system.overridden.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
     backend === 'sim' && '--backend sim',
-    (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 5}`,
+    (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 8}`,
   ];
   return parts.filter((part) => part !== false).join(' ');
 }

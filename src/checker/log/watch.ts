@@ -93,12 +93,14 @@ class WatchedStore {
   /** The compactions that have not failed, in the order of their invocations. */
   readonly #compactions = new Set<Compaction>();
   readonly #cancellations: Cancellation[] = [];
-  /** The index at which an operator first began to compact, up to a revision that is not known. */
-  #operatorCompacted = Number.POSITIVE_INFINITY;
+  /** The indexes at which an operator's actions began. Any of them may have compacted. */
+  readonly #actions: number[] = [];
+  /** The acknowledged update with the highest revision. */
+  #lastUpdate = { invoked: none, revision: none };
 
-  noteAction({ value, index }: Operation): void {
-    if (recordOf(recordOf(value)['target'])['action'] === 'compact') {
-      this.#operatorCompacted = Math.min(this.#operatorCompacted, index);
+  noteAction({ f, type, index }: Operation): void {
+    if (f === 'start-action' && type === 'invoke') {
+      this.#actions.push(index);
     }
   }
 
@@ -124,9 +126,11 @@ class WatchedStore {
     this.#revisions.check([...readers.skips(), ...(cutShort === undefined ? readers.shortfalls() : [])]);
     const compacted = this.#compacted();
     for (const cancellation of this.#cancellations) {
-      const { revision, witness } = cancellation;
-      const mayBeOperators = witness.index > this.#operatorCompacted;
-      this.#checkCancellation(cancellation, mayBeOperators ? revision : compacted.before(witness.index).position);
+      const { index } = cancellation.witness;
+      this.#checkCancellation(
+        cancellation,
+        Math.max(compacted.before(index).position, this.#compactedByActions(index)),
+      );
     }
     return readers.check(cutShort);
   }
@@ -156,6 +160,15 @@ class WatchedStore {
       mark.raise(revision, invoked);
     }
     return mark;
+  }
+
+  /** The highest revision that actions may have compacted before the operation at `index`. */
+  #compactedByActions(index: number): number {
+    const began = this.#actions.findLast((action) => action < index);
+    if (began === undefined) {
+      return none;
+    }
+    return this.#lastUpdate.invoked > began ? this.#lastUpdate.revision : Number.POSITIVE_INFINITY;
   }
 
   #update(invocation: Operation): OnCompletion {
@@ -191,6 +204,9 @@ class WatchedStore {
       return;
     }
 
+    if (revision > this.#lastUpdate.revision) {
+      this.#lastUpdate = { invoked: invocation.index, revision };
+    }
     this.#revisions.confirm(entry, keys);
     if (keys.length === 0) {
       this.#log.readEnd(revision, invocation.index, witness);

@@ -25,18 +25,14 @@ export class ReplicaMonitor {
   readonly agreedIndexes = new Map<string, number>();
   /** For each node, why its latest digest is missing. */
   readonly errors = new Map<string, string>();
-  #isUsed = false;
+  /** The nodes that report digests. A witness has no state to report. */
+  readonly nodes = new Set<string>();
   #hasDiverged = false;
   #isStopped = false;
 
   constructor(cluster: Cluster, record: RecordOperation) {
     this.#cluster = cluster;
     this.#record = record;
-  }
-
-  /** Whether the system reports digests. */
-  get isUsed(): boolean {
-    return this.#isUsed;
   }
 
   get hasDiverged(): boolean {
@@ -69,7 +65,7 @@ export class ReplicaMonitor {
     if (applied === undefined) {
       return null;
     }
-    this.#isUsed = true;
+    this.nodes.add(node);
     try {
       const state = parseApplied(
         typeof applied === 'function' ? await awaitResponse(this.#cluster, digestTimeoutMs, applied()) : applied,

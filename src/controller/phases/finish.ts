@@ -113,8 +113,9 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
   if (outcome === 'overloaded' || outcome === 'progressing') {
     await recordCommitLag(run, nodes, outcome);
   }
-  const mayCompare = run.replicas.isUsed && nodes.length > 0 && (isCaughtUp || run.replicas.hasDiverged);
-  const areLevel = !mayCompare || (await compareReplicas(run, nodes));
+  const replicas = nodes.filter((node) => run.replicas.nodes.has(node));
+  const mayCompare = replicas.length > 0 && (isCaughtUp || run.replicas.hasDiverged);
+  const areLevel = !mayCompare || (await compareReplicas(run, replicas));
 
   // An invariant may depend on work that a node which has not recovered still has to do.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;

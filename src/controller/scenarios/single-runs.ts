@@ -96,8 +96,7 @@ export function partitions(turn: Turn): Plan | null {
  */
 export function catchUp(turn: Turn): Plan | null {
   const roundS = 15;
-  const actions = allows(turn, 'action') ? [...nodeActionsOf(turn.system).keys()] : [];
-  const { timeLimitMs = actions.length === 0 ? 60_000 : 90_000 } = turn.given;
+  const { timeLimitMs = allows(turn, 'action') ? 90_000 : 60_000 } = turn.given;
   const roundCount = Math.floor(timeLimitMs / 1000 / roundS);
   if (roundCount === 0 || !allows(turn, 'partition')) {
     return null;
@@ -108,14 +107,25 @@ export function catchUp(turn: Turn): Plan | null {
     const absent = nodes[round % nodes.length]!;
     const others = nodes.filter((node) => node !== absent).join('+');
     const at = round * roundS + 2;
-    const onReturn = { nodes: absent, fault: 'none', from: at + 9, until: at + 13, every: 0.1, for: 0.01 };
     return [
       nemesisSpec('partition', { nodes: absent, at, for: 9 }),
       ...(allows(turn, 'kill') ? [nemesisSpec('kill', { nodes: others, at: at + 5, for: 0.1 })] : []),
-      ...(round < roundCount / 2 ? [] : actions.map((name) => nemesisSpec('action', { name, ...onReturn }))),
+      ...(round < roundCount / 2 ? [] : maintenance(turn, absent, at + 8.5)),
     ];
   }).flat();
   return { nemeses, timeLimitMs, rate: 400, readers: { perNode: 6 } };
+}
+
+/** Repeats all actions on a node for a while. A slow disk makes them overlap its other work. */
+function maintenance(turn: Turn, node: string, from: number): readonly NemesisSpec[] {
+  const durationS = 4;
+  const names = allows(turn, 'action') ? [...nodeActionsOf(turn.system).keys()] : [];
+  const schedule = { from, until: from + durationS, every: 0.1, for: 0.01 };
+  const actions = names.map((name) => nemesisSpec('action', { name, nodes: node, fault: 'none', ...schedule }));
+
+  const allowsSlowDisk = allows(turn, 'disk') || turn.system.survives?.includes('disk:fault=slow');
+  const slowDisk = nemesisSpec('disk', { nodes: node, fault: 'slow', delay: '100ms', at: from, for: durationS });
+  return allowsSlowDisk && fitsCluster(turn, slowDisk) ? [slowDisk, ...actions] : actions;
 }
 
 /** Without spare replicas, nothing repairs what a node has failed to store before it responded. */

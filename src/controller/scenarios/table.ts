@@ -37,7 +37,16 @@ import {
   resets,
   stubErrors,
 } from './services.ts';
-import { catchUp, crashes, fullSpeed, interruptedActions, partitions, pauses, smallestCluster, standard } from './single-runs.ts';
+import {
+  catchUp,
+  crashes,
+  fullSpeed,
+  interruptedActions,
+  partitions,
+  pauses,
+  smallestCluster,
+  standard,
+} from './single-runs.ts';
 
 const slowApplication = underSteadyLoad(
   30,
@@ -73,14 +82,6 @@ export const scenarios: readonly Scenario[] = [
     plan: standard,
   },
   {
-    name: 'actions',
-    summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
-    mode: 'single',
-    applies: (context) => context.backend === 'docker' && allows(context, 'action'),
-    weight: 1,
-    plan: interruptedActions,
-  },
-  {
     name: 'full-speed',
     summary: 'many busy clients and short-lived keys, without faults',
     mode: 'single',
@@ -114,6 +115,14 @@ export const scenarios: readonly Scenario[] = [
     plan: partitions,
   },
   {
+    name: 'actions',
+    summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
+    mode: 'single',
+    applies: (context) => context.backend === 'docker' && allows(context, 'action'),
+    weight: 1,
+    plan: interruptedActions,
+  },
+  {
     name: 'catch-up',
     summary: 'each node in turn falls far behind while the others restart, and returns to many readers',
     mode: 'single',
@@ -123,7 +132,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'smallest-cluster',
-    summary: 'as few nodes as the system allows, which crash at one disk call after another',
+    summary: 'as few nodes as the system allows, which crash again and again',
     mode: 'single',
     applies: (context) => isUntunedInDocker(context) && mayShrinkCluster(context),
     weight: 1,

@@ -152,7 +152,9 @@ function revisionSamples({ history }) {
       byWrite.set(id, { index, revisions: { ...byWrite.get(id)?.revisions, [node]: Number(version) } });
     }
   }
-  const atRest = history.filter(({ f }) => f === 'replicas').map(({ index, value }) => ({ index, revisions: value?.indexes ?? {} }));
+  const atRest = history
+    .filter(({ f }) => f === 'replicas')
+    .map(({ index, value }) => ({ index, revisions: value?.indexes ?? {} }));
   return [...byWrite.values(), ...atRest].filter(({ revisions }) => Object.keys(revisions).length === 3);
 }
 
@@ -165,7 +167,9 @@ function findShiftedNode(run, sign, accepts) {
   const position = samples.findIndex(({ revisions }) => new Set(Object.values(revisions)).size > 1);
   const { index, revisions = {} } = samples[position] ?? {};
   const values = Object.values(revisions);
-  const node = Object.keys(revisions).find((name) => values.filter((other) => Math.sign(revisions[name] - other) === sign).length === 2);
+  const node = Object.keys(revisions).find(
+    (name) => values.filter((other) => Math.sign(revisions[name] - other) === sign).length === 2,
+  );
 
   const before = Math.min(index, run.history.find(({ f }) => f === 'divergence')?.index ?? index);
   const crashes = run.crashes.filter((crash) => crash.index < before);
@@ -182,15 +186,22 @@ function findShiftedNode(run, sign, accepts) {
 const hasDeletes = ({ history }) => history.some(({ f }) => f === 'update');
 
 export const reappliedAfterDefragment = (run) => findShiftedNode(run, 1, (action) => action === 'defragment');
-export const decreasedAfterCompaction = (run) => findShiftedNode(run, -1, (action) => action === 'compact' && hasDeletes(run));
-export const skippedEntry = (run) => findShiftedNode(run, -1, () => !hasDeletes(run) && !defragmentedDuringSnapshot(run));
+export const decreasedAfterCompaction = (run) =>
+  findShiftedNode(run, -1, (action) => action === 'compact' && hasDeletes(run));
+export const skippedEntry = (run) =>
+  findShiftedNode(run, -1, () => !hasDeletes(run) && !defragmentedDuringSnapshot(run));
 
 export function defragmentedDuringSnapshot({ anomalies, logOf }) {
   const overlaps = (node) => {
-    const steps = logOf(node).match(/(?<="msg":")(applying snapshot|restored mvcc store|starting defragment|finished defragment)(?=")/g) ?? [];
+    const steps =
+      logOf(node).match(
+        /(?<="msg":")(applying snapshot|restored mvcc store|starting defragment|finished defragment)(?=")/g,
+      ) ?? [];
     return /applying snapshot,starting|starting defragment,applying/.test(steps.join());
   };
-  return anomalies.find(({ kind, nodes = [] }) => kind === 'node-crash' && nodes.some(overlaps))?.sentence.slice(0, 400);
+  return anomalies
+    .find(({ kind, nodes = [] }) => kind === 'node-crash' && nodes.some(overlaps))
+    ?.sentence.slice(0, 400);
 }
 
 export function staleAfterPause({ anomalies, history }) {

@@ -1,5 +1,6 @@
 // Gives each version of etcd one nightly run, and writes the table of its track record in
-// docs/found.md. A nightly run that is already in the runs folder is only read again.
+// docs/found.md. A nightly run that is already in the runs folder is only read again: delete it
+// to measure anew.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -43,7 +44,7 @@ function run({ name: version, command }, seed, runsDir) {
 export function matchRuns(nightlyFolder, version, startMs) {
   const finds = {};
   const unmatched = [];
-  const candidates = rows.filter(({ find, versions = [version] }) => find !== undefined && versions.includes(version));
+  const candidates = rows.filter((row) => row.find !== undefined && hasBug(version, row));
   const endMs = (file) => statSync(file).mtimeMs;
 
   for (const file of findFiles(nightlyFolder, 'results.json').sort((a, b) => endMs(a) - endMs(b))) {
@@ -63,6 +64,10 @@ export function matchRuns(nightlyFolder, version, startMs) {
     }
   }
   return { finds, unmatched };
+}
+
+function hasBug(version, { fixedIn, versions = [version] }) {
+  return versions.includes(version) && version.localeCompare(fixedIn, 'en', { numeric: true }) < 0;
 }
 
 function finish() {
