@@ -25,7 +25,7 @@ it.each([
     const { valid, folder } = await resultsOf(argsOf('sim', style, 'action:every=0.5:for=0.1', directory, 15));
     expect(valid).toBe(isValid);
     const replayed = await resultsOf(['replay', folder, '--system', compactor, '--runs-dir', directory, '--json']);
-    expect(historyIn(replayed.folder)).toBe(historyIn(folder));
+    expect(replayed).toMatchObject({ identical: 1 });
   }),
 );
 

@@ -60,12 +60,16 @@ export class ActionPoints {
 
   /** Returns one of the points tried least, or null if a rehearsal is due. */
   next(random: Random, isCrash: boolean): { readonly breakpoint: Breakpoint; readonly isOnPeer: boolean } | null {
-    const kinds = kindTurns.filter((kind) => this.#points.some((point) => point.kind === kind));
+    const triesOf = ({ key }: Point): number => this.#tries.get(key) ?? 0;
+    // No point is repeated before the others have had their turn. A steady one stands for many.
+    const minTries = Math.min(...this.#points.filter(({ kind }) => kind !== 'steady').map(triesOf));
+    const due = this.#points.filter((point) => point.kind === 'steady' || triesOf(point) === minTries);
+    const kinds = kindTurns.filter((kind) => due.some((point) => point.kind === kind));
     if (kinds.length === 0 || this.#misses >= maxMisses) {
       return null;
     }
-    const candidates = this.#points.filter(({ kind }) => kind === kinds[this.#turn % kinds.length]);
-    const triesOf = ({ key }: Point): number => this.#tries.get(key) ?? 0;
+
+    const candidates = due.filter(({ kind }) => kind === kinds[this.#turn % kinds.length]);
     const point = random.shuffle(candidates).sort((a, b) => triesOf(a) - triesOf(b))[0]!;
 
     // A pause does not show whether the node recovers from this point.
