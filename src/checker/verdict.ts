@@ -92,6 +92,7 @@ export interface FaultRecord {
   readonly action?:
     | {
         readonly name: string;
+        readonly node: string;
         /** Null if the action succeeded, and absent if it was interrupted. */
         readonly error?: string | null | undefined;
         /** The fault inside it, such as `kill`, and whether that came at its breakpoint. */

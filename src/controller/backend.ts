@@ -3,11 +3,9 @@
 
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { action, demandsStrikes } from '../nemesis/faults/action.ts';
 import { clock } from '../nemesis/faults/clock.ts';
 import { deletePod } from '../nemesis/faults/delete-pod.ts';
 import { getNemesisKind } from '../nemesis/spec.ts';
-import { existingNodesOf } from '../system/definition.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -55,17 +53,15 @@ export async function createCluster(
     return new KubernetesCluster({ runId, nodes, seed }, options);
   }
 
-  // Compose services have no launcher unless their user has added it.
-  const hasOwnNodes = existingNodesOf(common.system) === null;
-  const strikesInActions = spec.nemeses.some(
-    ({ name, options }) => name === action.name && (demandsStrikes(options) || (hasOwnNodes && !('fault' in options))),
-  );
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },
     {
       ...common,
-      diskFaultsEnabled: strikesInActions || kinds.some(({ needsDiskFaults }) => needsDiskFaults),
+      breakpointsEnabled: spec.nemeses.some(({ options }, index) =>
+        kinds[index]!.usesBreakpoints?.(options, common.system),
+      ),
+      diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
       clockFaultsEnabled: kinds.includes(clock),
     },
   );

@@ -115,7 +115,7 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
     name,
     summary,
     options: { ...targetOption, ...Object.fromEntries(summaries) },
-    needsDiskFaults: definition.usesBreakpoints,
+    usesBreakpoints: () => definition.usesBreakpoints === true,
     isInjectable: ({ breakpoints }) => breakpoints !== null || !definition.usesBreakpoints,
     create: (options, context) => {
       const targets = new NodeTargets(options, name, context);

@@ -17,7 +17,7 @@ interface LeaderInfo {
 /** The timeout for querying the nodes for the current leader. */
 export const leaderTimeoutMs = 300;
 
-export async function queryLeader({ cluster }: FaultDeps): Promise<LeaderInfo> {
+export async function queryLeader({ cluster }: Pick<FaultDeps, 'cluster'>): Promise<LeaderInfo> {
   const canQuery = cluster.inspectLeader !== null || cluster.system.status !== undefined;
   return canQuery ? { leader: await findLeader(cluster, leaderTimeoutMs) } : {};
 }

@@ -195,7 +195,9 @@ export interface NemesisKind {
    * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started
    * through a wrapper program that lets the harness intercept its disk calls.
    */
-  readonly needsDiskFaults?: boolean | undefined;
+  readonly needsDiskFaults?: true;
+  /** Whether the nemesis sets breakpoints, for which Docker also intercepts the nodes' output. */
+  usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
   /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */
   readonly wipesNodes?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */

@@ -732,8 +732,8 @@ export type { AppliedState, NodeStatus, SystemMember };
 
 /**
  * Something that an operator does to one node, such as a compaction. It resolves when it is done,
- * and has 10 seconds. It must be safe at any time and on any node, but may reject, as on a
- * follower. A run warns of an action that never succeeds.
+ * and has 10 seconds, or `failoverMs` if that is longer. It must be safe at any time and on any
+ * node, but may reject, as on a follower. A run warns of an action that never succeeds.
  */
 export type Action<Options extends string = string> = (
   node: TestedNode,

@@ -150,3 +150,8 @@ it('mixes actions into every scenario, even if `survives` omits them', () => {
   );
   expect(faults).toEqual([['any'], ['any'], ['none'], ['none'], ['none']]);
 });
+
+it('narrows the scenarios to the actions that `survives` names', () => {
+  const specs = series({}, { survives: ['action:name=compact'], actions: { compact: async () => {} } });
+  expect(specs.map(nemesesIn)).toContainEqual(['action:name=compact:every=0.5:for=0.1']);
+});

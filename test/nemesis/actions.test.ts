@@ -29,9 +29,10 @@ it.each([
   }),
 );
 
-it('warns if no fault came inside an action', () =>
+it('is unknown if no requested fault came inside an action', () =>
   withDirectory(async (directory) => {
-    const { warnings } = await resultsOf(argsOf('sim', 'ok-plain', 'action:before=rename *:nth=2', directory));
+    const { valid, warnings } = await resultsOf(argsOf('sim', 'ok-plain', 'action:before=rename *:nth=2', directory));
+    expect(valid).toBe('unknown');
     expect(warnings).toContainEqual(expect.stringContaining('never reached a breakpoint'));
   }));
 
@@ -71,12 +72,12 @@ it.each(['name=compress', 'nth=2', 'before=open *', 'before=*:after=*', 'fault=n
 it("covers an action's own events, also late ones on a peer, however busy the log is", () => {
   const steady = Array.from({ length: 100 }, (_, index) => `${index % 2 ? 'sync' : 'write'} /data/${index}.wal`);
   const points = new ActionPoints();
-  points.learn([
+  points.learn('leader', [
     { before: steady, during: [...steady, 'log 12:00:01 took 3ms', 'rename /data/db'], after: steady },
     { before: steady, during: steady, after: ['remove /data/00af.snap'] },
   ]);
   const random = seededRandom(1);
-  const chosen = Array.from({ length: 8 }, () => points.next(random, true)!);
+  const chosen = Array.from({ length: 8 }, () => points.next('leader', random, true)!);
   const names = chosen.map(({ breakpoint: { when, event }, isOnPeer }) => `${isOnPeer ? 'peer ' : ''}${when} ${event}`);
   expect([...new Set(names)].sort()).toEqual([
     'after log * took *',
@@ -86,4 +87,20 @@ it("covers an action's own events, also late ones on a peer, however busy the lo
     'peer after remove /data/*.snap',
     'peer before remove /data/*.snap',
   ]);
+});
+
+it('strikes an action that shows no events, and rehearses it for each role', () => {
+  const points = new ActionPoints();
+  points.learn('leader', [{ before: [], during: [], after: [] }]);
+  expect(points.next('leader', seededRandom(1), true)?.breakpoint.event).toBe('*');
+  expect(points.next('follower', seededRandom(1), true)).toBeNull();
+});
+
+it('prefers the leader only until a follower has succeeded', () => {
+  const points = new ActionPoints();
+  const preferences = [false, true, false].map((hasSucceeded) => {
+    points.recordOutcome('follower', hasSucceeded);
+    return points.needsLeader;
+  });
+  expect(preferences).toEqual([true, false, false]);
 });

@@ -6,11 +6,12 @@ import type { FaultRecord } from '../verdict.ts';
 
 /** Reads the two records of a `start-action` operation. */
 export function readAction(invocation: Operation, completion: Operation | null): FaultRecord['action'] {
-  const { action, strike } = recordOf(recordOf(invocation.value)['target']);
+  const { action, node, strike } = recordOf(recordOf(invocation.value)['target']);
   const { fault } = recordOf(strike);
   const { error, reached } = recordOf(recordOf(completion?.value)['observed']);
   return {
     name: String(action),
+    node: String(node),
     error: typeof error === 'string' || error === null ? error : undefined,
     fault: typeof fault === 'string' ? fault : undefined,
     reached: reached === true,

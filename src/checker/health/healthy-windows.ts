@@ -32,7 +32,7 @@ export interface HealthyWindow {
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
   const faults = extractFaults(history)
-    .filter(mayExcuse)
+    .filter((fault, _, all) => mayExcuse(fault, all))
     .flatMap((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
@@ -62,14 +62,16 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
 const slowActionNs = 1e9;
 
 /**
- * Frequent actions would cut every window short. So one without a fault counts only if it succeeded
- * after a long time, in which it may have rightly blocked its node.
+ * Frequent actions would cut every window short. So one without a fault counts only if it took a
+ * long time, in which it may have rightly blocked its node, and no fault of that node explains it.
  */
-function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord): boolean {
+function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord, all: readonly FaultRecord[]): boolean {
   if (action === undefined || action.fault !== undefined) {
     return true;
   }
-  return action.error === null && injectedTime - startTime >= slowActionNs;
+  const delayedIt = (other: FaultRecord) =>
+    other.hit?.includes(action.node) && other.startTime < injectedTime && (other.endTime ?? Infinity) > startTime;
+  return injectedTime - startTime >= slowActionNs && !all.some(delayedIt);
 }
 
 /** The part of a run in which the history shows which nodes are healthy, and progress is due. */

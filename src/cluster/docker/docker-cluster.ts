@@ -37,6 +37,8 @@ export interface DockerOptions extends ContainerOptions {
    * nodes down.
    */
   readonly diskFaultsEnabled?: boolean;
+  /** Whether to enable breakpoints, and with them disk faults. They slow down all output. */
+  readonly breakpointsEnabled?: boolean;
   /**
    * Whether to enable clock faults. Off by default, because intercepting system calls slows the
    * nodes down.
@@ -64,10 +66,10 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
 
   constructor(options: ClusterOptions, dockerOptions: DockerOptions) {
     super(options, dockerOptions);
-    const { system, diskFaultsEnabled = false, clockFaultsEnabled = false } = dockerOptions;
-    this.disks = diskFaultsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
+    const { system, breakpointsEnabled = false, diskFaultsEnabled = false, clockFaultsEnabled = false } = dockerOptions;
+    this.disks = diskFaultsEnabled || breakpointsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
-    this.breakpoints = this.disks && agentBreakpoints((node) => this.#getLink(node));
+    this.breakpoints = breakpointsEnabled ? agentBreakpoints((node) => this.#getLink(node)) : null;
     this.clocks = clockFaultsEnabled ? new AgentClockFaults((node) => this.getPod(node)) : null;
     this.maintenance = isComposeProject(system.image) ? null : this.#createMaintenance();
     // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes,
@@ -232,7 +234,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       images,
       watch: this.#watch,
       isHeldDown: (node) => this.maintenance?.heldDown.has(node) === true,
-      intercepted: { disks: this.disks !== null, clocks: this.clocks !== null },
+      intercepted: { disks: this.disks !== null, clocks: this.clocks !== null, output: this.breakpoints !== null },
       throwIfStopped: () => this.podSet.throwIfStopped(),
       subnet: this.options.environment['RAFT_CHAOS_SUBNET'] || null,
     });

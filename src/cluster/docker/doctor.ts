@@ -93,7 +93,7 @@ async function checkPod(
   }
 
   const { id: agentId, link } = agent;
-  const startNode = async (kind: keyof InterceptedSyscalls, command: readonly string[]) => {
+  const startNode = async (kind: Exclude<keyof InterceptedSyscalls, 'output'>, command: readonly string[]) => {
     // The first disk request starts the helper that handles the intercepted system calls.
     await link.request('disk', { impairments: [] });
     return startNodeContainer(engine, {

@@ -32,6 +32,8 @@ export interface InterceptedSyscalls {
    * Disk calls, so that the agent can make the disk slow, full or faulty, and undo unsynced writes.
    */
   readonly disks: boolean;
+  /** With `disks`, also writes to stdout and stderr, for breakpoints at log lines. */
+  readonly output?: boolean;
   /**
    * Waits with absolute timeouts, so that the agent can convert each timeout from the skewed clock
    * to the real one.
@@ -210,15 +212,15 @@ function when(test: number, operand: number, ...then: readonly Buffer[]): Buffer
  * means "if the first argument is greater than 2, notify the helper; otherwise allow the call".
  * The block of each system call ends in a verdict, so it may overwrite the register.
  */
-function buildSeccompFilter(processor: Processor, { disks, clocks }: InterceptedSyscalls): readonly Buffer[] {
+function buildSeccompFilter(processor: Processor, { disks, clocks, output }: InterceptedSyscalls): readonly Buffer[] {
   const { and, isEqual, isGreater, hasBit } = opcodes;
   const syscallNumbers = readSyscallNumbers(nodeImageFolder, processor);
   const matchSyscalls = (names: readonly string[], ...then: readonly Buffer[]): Buffer[] =>
     names.flatMap((name) => syscallNumbers.get(name) ?? []).flatMap((number) => when(isEqual, number, ...then));
 
   const diskCalls = [
-    // This includes stdout and stderr, because a breakpoint may be at a log line.
-    ...matchSyscalls(syscalls.writes, notify),
+    // The file descriptors 1 and 2 are stdout and stderr.
+    ...matchSyscalls(syscalls.writes, lowerHalf(0), ...when(isGreater, output ? 0 : 2, notify), allow),
     ...matchSyscalls(syscalls.otherDiskCalls, notify),
     ...matchSyscalls(syscalls.asyncIo, failWithEnosys),
   ];

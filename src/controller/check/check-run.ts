@@ -34,6 +34,7 @@ import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } fro
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
 import { findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
+import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
@@ -242,7 +243,8 @@ function requestedLoad(
  * moment.
  */
 function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): CheckerResult {
-  const count = extractFaults(history).length;
+  const faults = extractFaults(history);
+  const count = faults.length;
   const requested = spec.script === null ? requestedFaultCount(spec.nemeses) : null;
 
   // A fault that waits for a disk call records where it stopped the node, or null if it missed.
@@ -264,6 +266,14 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   const isMissDecisive = requested !== null || missedCount === crashPoints.length;
   if (spec.script === null && missedCount > 0 && isMissDecisive) {
     return { valid: 'unknown', reason: missed, anomalies: [] };
+  }
+  const needsStrike = spec.nemeses.some(({ name, options }) => name === action.name && demandsStrikes(options));
+  if (spec.script === null && needsStrike && !faults.some((fault) => fault.action?.reached)) {
+    return {
+      valid: 'unknown',
+      reason: 'no fault came inside an action, because no breakpoint was reached',
+      anomalies: [],
+    };
   }
   if (count > 0) {
     const reason = `${plural(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;

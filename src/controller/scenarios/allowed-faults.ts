@@ -48,6 +48,11 @@ function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig):
   return isMissing ? [...claimed, nemesisSpec('action')] : claimed;
 }
 
+/** The claims about actions, such as `action:name=compact`, to which a scenario may add times. */
+export function allowedActions(context: ScenarioContext): readonly NemesisSpec[] {
+  return allowedFaults(context).filter((spec) => spec.name === 'action' && isSchedulable(spec));
+}
+
 /** Whether a scenario may use this kind of fault with any options. */
 export function allows(context: ScenarioContext, nemesis: string): boolean {
   return allowedFaults(context).some(({ name, options }) => name === nemesis && Object.keys(options).length === 0);

@@ -10,7 +10,14 @@ import { nodeActionsOf } from '../../system/actions.ts';
 import { dependenciesOf, existingNodesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
-import { allowedFaults, allows, fitsCluster, portableFaults, withNemesisOptions } from './allowed-faults.ts';
+import {
+  allowedActions,
+  allowedFaults,
+  allows,
+  fitsCluster,
+  portableFaults,
+  withNemesisOptions,
+} from './allowed-faults.ts';
 import { setsPace } from './pace.ts';
 import { isReplicated, machineCountOf, type Plan, type Turn } from './scenario.ts';
 
@@ -145,12 +152,15 @@ export function interruptedActions(turn: Turn): Plan {
   const { timeLimitMs = turn.backend === 'sim' ? 20_000 : 90_000 } = turn.given;
   // A real action takes milliseconds, in which writes must be in flight.
   const load = turn.backend === 'docker' && { rate: 500 };
-  return { nemeses: [nemesisSpec('action', repeatSchedule(turn, 0.5, 0.1))], timeLimitMs, ...load };
+  const nemeses = allowedActions(turn).map((spec) => withNemesisOptions(spec, repeatSchedule(turn, 0.5, 0.1)));
+  return { nemeses, timeLimitMs, ...load };
 }
 
 /** Actions beside the faults of a scenario, such as a compaction while a replica is behind. */
 function plainActions(turn: Turn, everyS: number): readonly NemesisSpec[] {
-  return allows(turn, 'action') ? [nemesisSpec('action', { fault: 'none', ...repeatSchedule(turn, everyS, 0.1) })] : [];
+  return allowedActions(turn).map(({ options: { before, after, nth, ...options } }) =>
+    nemesisSpec('action', { ...options, fault: 'none', ...repeatSchedule(turn, everyS, 0.1) }),
+  );
 }
 
 /** Faults, and the time that they need. */

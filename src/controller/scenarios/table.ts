@@ -9,7 +9,7 @@
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { existingNodesOf } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { allows } from './allowed-faults.ts';
+import { allowedActions, allows } from './allowed-faults.ts';
 import {
   allowsDenseFaults,
   allowsPlannedChanges,
@@ -118,7 +118,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'actions',
     summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
     mode: 'single',
-    applies: (context) => context.backend === 'docker' && allows(context, 'action'),
+    applies: (context) => context.backend === 'docker' && allowedActions(context).length > 0,
     weight: 1,
     plan: interruptedActions,
   },
@@ -414,7 +414,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'interrupted-actions',
     summary: "nodes crash or pause in the middle of the operator's actions",
     mode: 'swarm',
-    applies: (context) => allows(context, 'action'),
+    applies: (context) => allowedActions(context).length > 0,
     weight: 2,
     plan: interruptedActions,
   },

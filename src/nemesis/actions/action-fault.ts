@@ -16,7 +16,7 @@ import { power } from '../faults/power.ts';
 import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
 import { parseChoice } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
-import { pointsOf } from './action-points.ts';
+import { pointsOf, roles } from './action-points.ts';
 
 export const innerFaults = ['kill', 'power', 'pause'] as const;
 
@@ -30,6 +30,7 @@ const strikeSchema = v.object({
 const targetSchema = v.object({
   action: v.string(),
   node: v.string(),
+  role: v.picklist(roles),
   /** In a rehearsal, the nodes whose events are recorded. */
   recorded: v.optional(v.array(v.string())),
   strike: v.optional(strikeSchema),
@@ -38,7 +39,7 @@ const targetSchema = v.object({
 export type ActionTarget = v.InferOutput<typeof targetSchema>;
 type Strike = v.InferOutput<typeof strikeSchema>;
 
-const actionTimeoutMs = 10_000;
+const minTimeoutMs = 10_000;
 /** How long a rehearsal records before the action, and how long work may follow the response. */
 const baselineMs = 400;
 const followUpMs = 700;
@@ -58,9 +59,10 @@ export function createActionFault(stored: FaultTarget, cluster: Cluster): Fault 
 /** Resolves to the action's error, or to null if it succeeds. */
 async function runAction({ action, node }: ActionTarget, cluster: Cluster): Promise<string | null> {
   const run = present(nodeActionsOf(cluster.system).get(action), 'the system has this action');
-  const call = async () => run(new TestedNode(node, cluster, actionTimeoutMs), cluster.plan);
+  const timeoutMs = Math.max(minTimeoutMs, cluster.system.failoverMs ?? 0);
+  const call = async () => run(new TestedNode(node, cluster, timeoutMs), cluster.plan);
   try {
-    await withTimeout(cluster.clock, actionTimeoutMs, call());
+    await withTimeout(cluster.clock, timeoutMs, call());
     return null;
   } catch (thrown) {
     return quote(String((thrown as Partial<Error> | null)?.message ?? thrown));
@@ -81,7 +83,7 @@ function plainAction(target: ActionTarget, cluster: Cluster): Fault {
     hit: [],
     inject: async () => {
       const error = await (target.recorded === undefined ? runAction : rehearse)(target, cluster);
-      pointsOf(cluster, target.action).hasFailed ||= error !== null;
+      pointsOf(cluster, target.action).recordOutcome(target.role, error === null);
       return evidenceOf(target, error);
     },
     heal: async () => ({ evidence: [], effective: false, observed: {} }),
@@ -105,13 +107,14 @@ async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string 
 
   if (error === null) {
     pointsOf(cluster, action).learn(
+      target.role,
       watches.map((_, i) => ({ before: before[i]!, during: during[i]!, after: after[i]! })),
     );
   }
   return error;
 }
 
-/** A node that misses the breakpoint gets its fault afterwards, because the history announced it. */
+/** A node that misses the breakpoint gets its fault afterwards, as the history announced. */
 function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster): Fault {
   const { clock, pauseMethods } = cluster;
   // The freezer gives up on a thread at a breakpoint, whereas a signal stays pending.
@@ -120,19 +123,24 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
   const { when, event, nth = 1 } = breakpoint;
   const point = `${when} ${event}${nth > 1 ? ` (#${nth})` : ''}`;
 
+  let pending: Promise<string | null> = Promise.resolve(null);
+  let response: Evidence | undefined;
+
   const inject = async (name: string): Promise<Evidence> => {
     let injection: Promise<Evidence> | undefined;
-    let response: Evidence | undefined;
     let endMs = Number.POSITIVE_INFINITY;
     const onReached = (): Promise<Evidence> => {
       injection ??= inner.inject(name);
       return injection;
     };
     const trigger = async (): Promise<void> => {
-      const error = await runAction(target, cluster);
-      // A failure that the fault has caused says nothing about the action.
-      response = error === null || injection === undefined ? evidenceOf(target, error) : undefined;
-      pointsOf(cluster, target.action).hasFailed ||= response?.effective === false;
+      pending = runAction(target, cluster);
+      const error = await pending;
+      // A later failure may be due to the fault, and says nothing about the action.
+      if (injection === undefined) {
+        response = evidenceOf(target, error);
+        pointsOf(cluster, target.action).recordOutcome(target.role, error === null);
+      }
       endMs = nowMs(clock) + followUpMs * cluster.timeScale;
     };
 
@@ -142,11 +150,9 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
       { ...breakpoint, trigger, onReached },
       () => nowMs(clock) > endMs,
     );
-    if (reached === null) {
-      pointsOf(cluster, target.action).recordMiss();
-    }
+    pointsOf(cluster, target.action).recordStrike(target.role, reached !== null);
     const { evidence, effective, observed } = await onReached();
-    const outcome = response?.evidence ?? [`${target.node}: ${target.action} was interrupted`];
+    const outcome = response?.evidence ?? [`${target.node}: ${target.action} was still running`];
     const place =
       reached === null ? 'missed the breakpoint, so the fault came later' : `stopped ${when} ${quote(reached)}`;
     return {
@@ -155,5 +161,14 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
       observed: { ...observed, ...response?.observed, reached: reached !== null },
     };
   };
-  return { ...inner, description: `${target.action} on ${target.node}, ${fault} ${node}: ${point}`, inject };
+
+  const heal = async (name: string): Promise<Evidence> => {
+    const healed = await inner.heal(name);
+    // An action dies with its node. Otherwise it must end before the next one begins.
+    if (response !== undefined || (node === target.node && fault !== 'pause')) {
+      return healed;
+    }
+    return { ...healed, evidence: [...healed.evidence, ...evidenceOf(target, await pending).evidence] };
+  };
+  return { ...inner, description: `${target.action} on ${target.node}, ${fault} ${node}: ${point}`, inject, heal };
 }

@@ -20,6 +20,10 @@ import type { Cluster } from '../../cluster/cluster.ts';
 /** The events of one node before an action, until its response, and shortly after that. */
 export type Recording = Readonly<Record<'before' | 'during' | 'after', readonly string[]>>;
 
+/** Every node is a follower if no leader is known. */
+export const roles = ['leader', 'follower'] as const;
+type Role = (typeof roles)[number];
+
 interface Point {
   /** The same in every rehearsal, and on every node. */
   readonly key: string;
@@ -30,45 +34,68 @@ interface Point {
   readonly nthRange: readonly [number, number];
 }
 
+/** The point of an action that shows no events. The run warns if this is never reached either. */
+const anyEvent: Point = { key: 'any', kind: 'steady', isOnPeer: false, when: 'after', event: '*', nthRange: [1, 3] };
+
 /** The kinds of points take turns, so that a verbose log does not crowd out the files. */
 const kindTurns: readonly Point['kind'][] = ['file', 'log', 'file', 'steady'];
-/** After so many missed breakpoints, the rehearsal no longer counts as typical. */
-const maxMisses = 3;
+/** After so many missed breakpoints in a row, the rehearsal no longer counts as typical. */
+const maxMisses = 2;
 /** The number of steady syncs after the response that may still commit the action's work. */
 const lateSyncs = 2;
 const maxPatternChars = 160;
 
 /** The knowledge that a run has gained about one action. */
 export class ActionPoints {
-  /** Whether the action has failed without a fault inside it, as it may on a follower. */
-  hasFailed = false;
-  #points: readonly Point[] = [];
+  /** The points by the role of the node that runs the action, because a leader does other work. */
+  readonly #points = new Map<Role, readonly Point[]>();
   readonly #tries = new Map<string, number>();
+  readonly #followerOutcomes = new Set<boolean>();
+  readonly #misses = { leader: 0, follower: 0 };
   #turn = 0;
-  #misses = 0;
 
-  /** The first recording is that of the action's own node. */
-  learn(recordings: readonly Recording[]): void {
-    const points = recordings.flatMap((recording, index) => findPoints(recording, index > 0));
-    this.#points = points.filter(({ kind, isOnPeer }) => kind !== 'steady' || !isOnPeer);
-    this.#misses = 0;
+  /** Whether followers have tried the action, and always failed. */
+  get needsLeader(): boolean {
+    return this.#followerOutcomes.has(false) && !this.#followerOutcomes.has(true);
   }
 
-  recordMiss(): void {
-    this.#misses++;
+  recordOutcome(role: Role, hasSucceeded: boolean): void {
+    if (role === 'follower') {
+      this.#followerOutcomes.add(hasSucceeded);
+    }
+  }
+
+  /** The first recording is that of the action's own node. */
+  learn(role: Role, recordings: readonly Recording[]): void {
+    const points = recordings
+      .flatMap((recording, index) => findPoints(recording, index > 0))
+      .filter(({ kind, isOnPeer }) => kind !== 'steady' || !isOnPeer);
+    this.#points.set(role, points.length > 0 ? points : [anyEvent]);
+    this.#misses[role] = 0;
+  }
+
+  recordStrike(role: Role, isReached: boolean): void {
+    this.#misses[role] = isReached ? 0 : this.#misses[role] + 1;
   }
 
   /** Returns one of the points tried least, or null if a rehearsal is due. */
-  next(random: Random, isCrash: boolean): { readonly breakpoint: Breakpoint; readonly isOnPeer: boolean } | null {
-    const triesOf = ({ key }: Point): number => this.#tries.get(key) ?? 0;
-    // No point is repeated before the others have had their turn. A steady one stands for many.
-    const minTries = Math.min(...this.#points.filter(({ kind }) => kind !== 'steady').map(triesOf));
-    const due = this.#points.filter((point) => point.kind === 'steady' || triesOf(point) === minTries);
-    const kinds = kindTurns.filter((kind) => due.some((point) => point.kind === kind));
-    if (kinds.length === 0 || this.#misses >= maxMisses) {
+  next(
+    role: Role,
+    random: Random,
+    isCrash: boolean,
+  ): { readonly breakpoint: Breakpoint; readonly isOnPeer: boolean } | null {
+    // The first crash borrows the points of the other role, because a short run has few turns.
+    const [borrowed] = this.#turn === 0 ? this.#points.values() : [];
+    const points = this.#points.get(role) ?? borrowed;
+    if (points === undefined || this.#misses[role] >= maxMisses) {
       return null;
     }
 
+    const triesOf = ({ key }: Point): number => this.#tries.get(key) ?? 0;
+    // No point is repeated before the others have had their turn. A steady one stands for many.
+    const minTries = Math.min(...points.filter(({ kind }) => kind !== 'steady').map(triesOf));
+    const due = points.filter((point) => point.kind === 'steady' || triesOf(point) === minTries);
+    const kinds = kindTurns.filter((kind) => due.some((point) => point.kind === kind));
     const candidates = due.filter(({ kind }) => kind === kinds[this.#turn % kinds.length]);
     const point = random.shuffle(candidates).sort((a, b) => triesOf(a) - triesOf(b))[0]!;
 

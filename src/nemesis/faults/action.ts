@@ -4,12 +4,13 @@ import type { Breakpoint } from '../../cluster/breakpoints.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { findLeader, nodeStatus } from '../../cluster/status.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
+import { existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
 import { type ActionTarget, createActionFault, innerFaults } from '../actions/action-fault.ts';
 import { pointsOf } from '../actions/action-points.ts';
-import { leaderTimeoutMs } from '../inject.ts';
+import { queryLeader } from '../inject.ts';
 import type { ChooseTarget, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
-import { parseNodesOption } from '../targets.ts';
+import { moveFirst, parseNodesOption } from '../targets.ts';
 
 const faultChoices = [...innerFaults, 'none'] as const;
 type FaultChoice = (typeof faultChoices)[number];
@@ -30,6 +31,10 @@ export const action: NemesisKind = {
   create: createChooser,
   missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),
   isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
+  // Compose services have no launcher unless their user has added it.
+  usesBreakpoints: (options, system) =>
+    demandsStrikes(options) ||
+    (!('fault' in options) && existingNodesOf(system) === null && survivedFaults(system).length > 0),
   createFault: createActionFault,
   randomOptions: () => ({}),
 };
@@ -58,6 +63,9 @@ function parseBreakpoint(options: NemesisOptions): Breakpoint | null {
   return { when, event, nth: Math.floor(parseNumberOption('action', 'nth', options.get('nth') ?? '1', 1, 1_000_000)) };
 }
 
+/** Followers may have failed for a passing reason, so they keep this share of their turns. */
+const followerRetryShare = 0.3;
+
 function createChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
   const { random, knownLeader } = context;
   const namedNodes = parseNodesOption(options, 'action', context);
@@ -70,7 +78,12 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
 
   return async (cluster, first): Promise<ActionTarget> => {
     names ??= new ShuffledCycle(allowedChoices(options, 'name', [...nodeActionsOf(cluster.system).keys()]), random);
-    faults ??= new ShuffledCycle(fixedFault === undefined ? defaultFaults(cluster) : [fixedFault], random);
+    faults ??= new ShuffledCycle<FaultChoice>(
+      fixedFault === undefined
+        ? [...(cluster.breakpoints ? survivedFaults(cluster.system) : []), 'none']
+        : [fixedFault],
+      random,
+    );
     if (lastHit !== undefined && knownLeader === undefined) {
       await awaitReturn(cluster, lastHit);
     }
@@ -78,36 +91,38 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
 
     const name = names.next();
     const points = pointsOf(cluster, name);
-    const preferred = points.hasFailed ? await currentLeader(cluster, context) : first;
+    const leader = await currentLeader(cluster, context);
+    const preferred = points.needsLeader && random.fraction() >= followerRetryShare ? leader : first;
     const shuffled = random.shuffle(namedNodes ?? servingNodes(cluster));
-    const node = shuffled.find((candidate) => candidate === preferred) ?? shuffled[0]!;
-    const peer = shuffled.find((candidate) => candidate !== node) ?? node;
+    const [node, ...others] = moveFirst(preferred ?? '', shuffled) as [string, ...string[]];
+    // The peer has the other role, so that it does what it did in the rehearsal.
+    const [peer = node] = moveFirst(leader ?? '', others);
+    const role = node === leader ? 'leader' : 'follower';
 
     const fault = faults.next();
     if (fault === 'none') {
-      return { action: name, node };
+      return { action: name, node, role };
     }
-    const point = breakpoint === null ? points.next(random, fault !== 'pause') : { breakpoint, isOnPeer: false };
+    const point = breakpoint === null ? points.next(role, random, fault !== 'pause') : { breakpoint, isOnPeer: false };
     if (point === null) {
-      return { action: name, node, recorded: [...new Set([node, peer])] };
+      return { action: name, node, role, recorded: [...new Set([node, peer])] };
     }
     lastHit = point.isOnPeer ? peer : node;
-    return { action: name, node, strike: { fault, node: lastHit, ...point.breakpoint } };
+    return { action: name, node, role, strike: { fault, node: lastHit, ...point.breakpoint } };
   };
 }
 
 async function currentLeader(cluster: Cluster, { knownLeader }: NemesisContext): Promise<string | null> {
-  return knownLeader === undefined ? findLeader(cluster, leaderTimeoutMs) : knownLeader();
+  return knownLeader === undefined ? ((await queryLeader({ cluster })).leader ?? null) : knownLeader();
 }
 
 /**
  * Crashes find the most, so they get most turns. A limited claim such as `kill:target=one` allows
  * none, because that nemesis may have another node down at the time.
  */
-function defaultFaults({ breakpoints, system }: Cluster): readonly FaultChoice[] {
-  const { survives = ['kill', 'pause'] } = system;
+function survivedFaults({ survives = ['kill', 'pause'] }: SystemDefinition): readonly FaultChoice[] {
   const turns = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;
-  return [...turns.filter((fault) => breakpoints !== null && survives.includes(fault)), 'none'];
+  return turns.filter((fault) => survives.includes(fault));
 }
 
 const returnTimeoutMs = 15_000;
