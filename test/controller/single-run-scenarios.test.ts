@@ -7,6 +7,7 @@ import { commandOf, optionsOfCommand } from '../../src/controller/spec/command.t
 import { randomSeed, resolveSpec, turnCountOf } from '../../src/controller/spec/resolve.ts';
 import { runOptions } from '../../src/controller/spec/run-options.ts';
 import { type RunSpec, runSpecSchema } from '../../src/controller/spec/run-spec.ts';
+import { scenarioSpecs } from '../../src/nightly/turns.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
@@ -142,16 +143,20 @@ it('makes half of the clients wait out a pause, while the others time out', asyn
   expect(new Set(unknown.map(({ process }) => Number(process) % 2))).toEqual(new Set([1]));
 });
 
-it('mixes actions into every scenario, even if `survives` omits them', () => {
-  const specs = series({}, { survives: ['kill', 'pause', 'partition'], actions: { compact: async () => {} } });
-  expect(specs[1]?.scenario).toBe('actions');
-  const faults = specs.map(({ nemeses }) =>
-    nemeses.filter(({ name }) => name === 'action').map(({ options }) => options['fault'] ?? 'any'),
-  );
-  expect(faults).toEqual([['any'], ['any'], ['none'], ['none'], ['none']]);
+/** The nemeses of each scenario, for a system with an action. */
+function withAction(survives: readonly string[]) {
+  const definition = { ...database, survives, actions: { compact: async () => {} } };
+  const specs = scenarioSpecs(requestOf({ backend: 'docker', system: { ...system, definition } }));
+  return Object.fromEntries(specs.map((spec) => [spec.scenario, nemesesIn(spec)]));
+}
+
+it('mixes actions into the scenarios, even if `survives` omits them', () => {
+  const { standard, actions, partitions } = withAction(['kill', 'partition']);
+  expect(standard).toContain('action');
+  expect(actions).toEqual(['action:every=0.5:for=0.1']);
+  expect(partitions).toContain('action:fault=none:every=4:for=0.1');
 });
 
 it('narrows the scenarios to the actions that `survives` names', () => {
-  const specs = series({}, { survives: ['action:name=compact'], actions: { compact: async () => {} } });
-  expect(specs.map(nemesesIn)).toContainEqual(['action:name=compact:every=0.5:for=0.1']);
+  expect(withAction(['action:name=compact']).actions).toEqual(['action:name=compact:every=0.5:for=0.1']);
 });
