@@ -77,6 +77,8 @@ export const maxInconclusiveStreak = 3;
 interface TestProgress {
   /** The indexes of this test's batches that have been started. */
   readonly started: Set<number>;
+  /** The workloads of the turns that have failed. */
+  readonly failedWorkloads: Set<string>;
   checked: number;
   invalid: number;
   inconclusiveStreak: number;
@@ -102,7 +104,10 @@ export class BatchScheduler {
     const leastRunFirst = shuffled.toSorted((a, b) => (a.recentRuns ?? 0) - (b.recentRuns ?? 0));
     this.#order = [...tests.filter(isKnownFailure), ...leastRunFirst];
     this.#progress = new Map(
-      tests.map(({ name }) => [name, { started: new Set(), checked: 0, invalid: 0, inconclusiveStreak: 0 }]),
+      tests.map(({ name }) => [
+        name,
+        { started: new Set(), failedWorkloads: new Set(), checked: 0, invalid: 0, inconclusiveStreak: 0 },
+      ]),
     );
     this.#seed = seed;
     this.#runsPerTest = runsPerTest;
@@ -116,7 +121,7 @@ export class BatchScheduler {
   next(backend: TestCase['backend'], fits: (batch: Batch) => boolean): Batch | null {
     const eligible = this.#order
       .filter((test) => test.backend === backend)
-      .flatMap((test) => this.#nextBatches(test).find(fits) ?? []);
+      .flatMap((test) => this.#suspectsFirst(test, this.#nextBatches(test)).find(fits) ?? []);
 
     // If some tests have failed but have too few runs to estimate their failure rate, give every
     // second batch to one of them.
@@ -140,11 +145,21 @@ export class BatchScheduler {
    * Records a batch's results. The batch may have been executed by this process or by an earlier
    * one.
    */
-  recordResult({ test, index, valid, invalid, inconclusive }: BatchRecord): void {
+  recordResult({
+    test,
+    index,
+    valid,
+    invalid,
+    inconclusive,
+  }: Pick<BatchRecord, 'test' | 'index' | 'valid' | 'invalid' | 'inconclusive'>): void {
     const progress = present(this.#progress.get(test), 'the batch belongs to an unknown test');
     progress.started.add(index);
     progress.checked += valid + invalid;
     progress.invalid += invalid;
+    const turns = this.#tests.find(({ name }) => name === test)?.turns;
+    if (invalid > 0 && turns !== undefined) {
+      progress.failedWorkloads.add(turnAt(turns, index).workload);
+    }
     // The next scenario has other faults, which may well have an effect.
     const hasWorked = valid + invalid > 0 || inconclusive.some(({ code }) => code === noEffectCode);
     progress.inconclusiveStreak = hasWorked ? 0 : progress.inconclusiveStreak + 1;
@@ -152,6 +167,21 @@ export class BatchScheduler {
 
   #progressOf({ name }: TestCase): TestProgress {
     return present(this.#progress.get(name), 'a nightly test has no progress record');
+  }
+
+  /**
+   * Bugs cluster, and a budget may not last for a whole cycle. So during the first cycle, every
+   * second turn goes to the workload that failed first, until it has had all scenarios.
+   */
+  #suspectsFirst(test: TestCase, batches: readonly Batch[]): readonly Batch[] {
+    const { started, failedWorkloads } = this.#progressOf(test);
+    const { opening = [], cycle = [] } = test.turns ?? {};
+    if (started.size % 2 === 1 || batches.some(({ index }) => index < opening.length)) {
+      return batches;
+    }
+    const firstCycle = batches.filter(({ index }) => index < opening.length + cycle.length);
+    const suspects = [...failedWorkloads].flatMap((name) => firstCycle.filter(({ turn }) => turn?.workload === name));
+    return [...suspects, ...batches];
   }
 
   #needsMoreSamples(test: TestCase): boolean {

@@ -3,6 +3,7 @@
 //
 // 1. The opening has every kind of fault, and every workload unless a swarm tests those.
 // 2. The cycle has every pair once, those with the fewest recent runs first. It then repeats.
+//    A workload that borrows the client of another sends the same requests, so its pairs go last.
 
 import { type RunRequest, resolveSpec, turnCountOf } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
@@ -63,9 +64,11 @@ export function orderTurns({ request, workloads, hasSwarm, recentRuns }: TurnReq
   // The user's own times and schedules are binding.
   const mayShorten = specs[0]?.scenario !== undefined && (request.timeLimitMs ?? request.quietTimeMs) === undefined;
   const usedMs = forFaults.reduce((sum, { durationMs }) => sum + durationMs + clusterOverheadMs, 0);
+  const own = pairs.filter(({ workload }) => workload in request.system.definition.clients);
+  const borrowing = pairs.filter((pair) => !own.includes(pair));
   return {
     opening: [...forFaults, ...(mayShorten ? shorten(forWorkloads, openingMs - usedMs) : forWorkloads)],
-    cycle: takeLeastRun(pairs, runs),
+    cycle: [...takeLeastRun(own, runs), ...takeLeastRun(borrowing, runs)].sort((a, b) => runs.get(a)! - runs.get(b)!),
     slotCount: turnCountOf(request, 'single'),
   };
 }

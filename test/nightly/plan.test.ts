@@ -73,6 +73,19 @@ describe('the default plan', () => {
     }
   });
 
+  it('gives a workload that has failed all scenarios early, and the others their turns too', async () => {
+    const scheduler = new BatchScheduler(await plan(etcd), 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
+    const turns = Array.from({ length: 18 }, () => {
+      const { test, index, turn } = scheduler.next('docker', () => true)!;
+      const invalid = turn?.workload === 'append' ? 1 : 0;
+      scheduler.recordResult({ test: test.name, index, valid: 1 - invalid, invalid, inconclusive: [] });
+      return turn!;
+    });
+    const failing = turns.filter(({ workload }) => workload === 'append');
+    expect(new Set(failing.map(({ scenario }) => scenario)).size).toBe(8);
+    expect(failing.length).toBeLessThan(10);
+  });
+
   it("keeps the user's time limit and workload", async () => {
     const batches = schedule(await plan({ backend: 'docker', timeLimit: 60 }), 10);
     expect(new Set(batches.map(({ turn }) => turn?.durationMs))).toEqual(new Set([60_000]));
