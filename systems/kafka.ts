@@ -1,5 +1,6 @@
 import { type ClusterInfo, defineSystem, NotLeader, Refused } from 'raft-chaos';
 import { Broker } from './kafka/broker.ts';
+import { createConsumer } from './kafka/consumer.ts';
 import { configFile, kafkaImage, startScript } from './kafka/image.ts';
 
 /** The workload's first key. Faults that aim at the leader hit the leader of this topic. */
@@ -9,20 +10,26 @@ const firstTopic = 'k1';
 const idOf = (name: string, { nodes }: ClusterInfo): number => nodes.findIndex((node) => node.name === name) + 1;
 const nameOf = (id: number, { nodes }: ClusterInfo): string | null => nodes[id - 1]?.name ?? null;
 
-/** All brokers, starting with the preferred leader. */
-const replicasFrom = (id: number, { nodes }: ClusterInfo): number[] =>
-  nodes.map((_, index) => ((id - 1 + index) % nodes.length) + 1);
+const replicaCount = ({ nodes, options }: ClusterInfo): number => (options['replicas'] === '2' ? 2 : nodes.length);
+
+/** The brokers of a topic whose preferred leader is `id`. */
+const replicasFrom = (id: number, cluster: ClusterInfo): number[] =>
+  Array.from({ length: replicaCount(cluster) }, (_, index) => ((id - 1 + index) % cluster.nodes.length) + 1);
 
 /**
- * Apache Kafka with KRaft, from Maven Central. Every node is a broker and a controller. Each key is
- * a topic with one partition, replicated to all nodes. Consumers fetch from their node's replica,
- * so replicas that differ are noticed. Kafka does not sync its logs, and survives no power cut.
+ * Apache Kafka with KRaft, from Maven Central. Every node is a broker and a controller, and each
+ * key is a topic with one partition. Consumers fetch from their node's replica, so replicas that
+ * differ are noticed. Kafka does not sync its logs, so it is not expected to survive power cuts.
+ *
+ * Of two replicas, one may be the only one in sync. If that fails, the topic is unavailable, or an
+ * unclean election loses records.
  */
 export default defineSystem({
   name: 'kafka',
   options: {
     version: { summary: 'the server version', default: '4.4.0' },
     acks: { summary: 'the replicas that acknowledge a record', default: 'all', values: ['all', '1'] },
+    replicas: { summary: 'the nodes that store each topic', default: 'all', values: ['all', '2'] },
     unclean: { summary: 'unclean.leader.election.enable', default: 'false', values: ['false', 'true'] },
   },
   image: ({ version }) => kafkaImage(version),
@@ -35,7 +42,7 @@ controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093
 metadata.log.dir=/data/metadata
 log.dirs=/data/a,/data/b
-min.insync.replicas=${Math.floor(cluster.nodes.length / 2) + 1}
+min.insync.replicas=${Math.ceil(replicaCount(cluster) / 2)}
 unclean.leader.election.enable=${cluster.options.unclean}
 
 # By default, failures are detected after 9 to 30 seconds, which outlasts the faults of a run.
@@ -58,6 +65,7 @@ log.cleaner.dedupe.buffer.size=2097152
   nodes: 3,
   keepFiles: /\.log$|checkpoint$/,
   failoverMs: 30_000,
+  convergenceMs: 30_000,
   ready: {
     nodeTimeoutMs: 120_000,
     cluster: ([node], cluster) =>
@@ -81,8 +89,15 @@ log.cleaner.dedupe.buffer.size=2097152
   },
   clients: {
     log: async (node, cluster) => {
-      const broker = await Broker.connect(node);
-      let cursors = new Map<string, number>();
+      const brokers = new Map<number, Broker>();
+      const brokerOf = async (id: number): Promise<Broker> => {
+        if (!brokers.has(id)) {
+          brokers.set(id, await Broker.connect(await node.mappedAddress(9092, nameOf(id, cluster)!)));
+        }
+        return brokers.get(id)!;
+      };
+
+      const broker = await brokerOf(idOf(node.name, cluster));
       return {
         send: async (topic, value) => {
           const partition = (await broker.partitions()).get(topic);
@@ -95,22 +110,12 @@ log.cleaner.dedupe.buffer.size=2097152
           }
           return broker.produce(topic, value, cluster.options.acks === 'all' ? -1 : 1);
         },
-        assign: async (topics) => {
-          cursors = new Map(topics.map((topic) => [topic, cursors.get(topic) ?? 0]));
-        },
-        seek: async (offsets) => {
-          cursors = new Map([...cursors, ...Object.entries(offsets)]);
-        },
-        poll: async () => {
-          const polled = await broker.fetch(cursors);
-          for (const [topic, records] of Object.entries(polled)) {
-            for (const [offset] of records) {
-              cursors.set(topic, offset + 1);
-            }
+        ...createConsumer(idOf(node.name, cluster), brokerOf),
+        close: () => {
+          for (const open of brokers.values()) {
+            open.close();
           }
-          return polled;
         },
-        close: () => broker.close(),
       };
     },
   },

@@ -2,9 +2,12 @@ import { defineSystem, type TestedNode } from 'raft-chaos';
 import { open, requestOnce } from './nats/connection.ts';
 
 interface JetStreamInfo {
-  readonly account_details?: readonly [
-    { readonly stream_detail?: readonly [{ readonly cluster?: { readonly leader?: string } }] },
-  ];
+  readonly account_details?: readonly { readonly stream_detail?: readonly Replica[] }[];
+}
+
+interface Replica {
+  readonly cluster?: { readonly leader?: string };
+  readonly state: { readonly last_seq: number; readonly messages: number; readonly bytes: number };
 }
 
 async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
@@ -52,7 +55,14 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
   },
   status: async (node) => {
     const { account_details: accounts } = await monitor<JetStreamInfo>(node, 'jsz?accounts=true&streams=true');
-    return { isLeader: accounts?.some((account) => account.stream_detail?.[0].cluster?.leader === node.name) === true };
+    const replica = accounts?.flatMap((account) => account.stream_detail ?? [])[0];
+    if (replica === undefined) {
+      return { isLeader: false };
+    }
+    // NATS has no hash of a stream, but its size shows most messages that a replica lacks.
+    const { last_seq: index, messages, bytes } = replica.state;
+    const applied = { index, digest: `${messages} messages, ${bytes} bytes` };
+    return { isLeader: replica.cluster?.leader === node.name, applied };
   },
   version: async (node) => (await monitor<{ version: string }>(node, 'varz')).version,
   actions: { stepDown: (node) => requestOnce(node, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', {}) },

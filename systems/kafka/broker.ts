@@ -13,11 +13,13 @@ const notReplicatedYet = ['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'UNKNOW
 export class Broker {
   readonly #connection = new kafka.Connection('raft-chaos');
 
-  static async connect({ host, port }: TestedNode): Promise<Broker> {
+  static async connect({ host, port }: Pick<TestedNode, 'host' | 'port'>): Promise<Broker> {
     const broker = new Broker();
     // An error also rejects the pending requests.
     broker.#connection.on('error', () => {});
-    await broker.#connection.connect(host, port);
+    await broker.#connection.connect(host, port).catch((error: Error) => {
+      throw error.cause ?? error;
+    });
     return broker;
   }
 
@@ -57,9 +59,9 @@ export class Broker {
   }
 
   /** Resolves to the next committed records of this broker's own replicas, from these offsets on. */
-  async fetch(offsets: ReadonlyMap<string, number>) {
+  async fetch(offsets: readonly (readonly [topic: string, offset: number])[]) {
     const common = { partition: 0, currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: maxFetchBytes };
-    const topics = [...offsets].map(([topicId, offset]) => ({
+    const topics = offsets.map(([topicId, offset]) => ({
       topicId,
       partitions: [{ ...common, fetchOffset: BigInt(offset) }],
     }));
@@ -71,7 +73,7 @@ export class Broker {
     );
   }
 
-  /** Reorders the replicas of each topic, and makes the first one its leader. */
+  /** Sets the replicas of each topic, and makes the first one its leader. */
   async reassign(replicasOf: (topicIndex: number) => number[]): Promise<void> {
     const names = [...(await this.partitions()).keys()].sort();
     const topics = names.map((name, index) => ({

@@ -27,6 +27,13 @@ const mongodb = { system: 'MongoDB 4.2.6', module: 'systems/mongodb.ts', options
 const postgres = { module: 'systems/postgres.ts', workload: 'append' };
 const etcd = { module: 'systems/etcd.ts', nodes: 3 };
 const etcdLocks = { ...etcd, module: 'systems/etcd-locks.ts' };
+const kafka = {
+  system: 'Kafka 4.4.0',
+  module: 'systems/kafka.ts',
+  workload: 'log',
+  kinds: lost,
+  standing: 'documented',
+};
 const notes = {
   module: 'examples/services/notes/system.ts',
   workload: 'examples/services/notes/workload.ts',
@@ -223,6 +230,41 @@ export const rows = [
     options: { sync: '2m' },
     correction: { sync: 'always' },
     settings: '--nemesis power:target=all:at=5:for=1 --time-limit 35',
+  },
+  {
+    name: 'nats-deadlock',
+    system: 'NATS 2.12.1',
+    anomaly: 'A batched read during a write deadlocks the stream, and no other server takes over.',
+    kinds: ['no-recovery'],
+    report: 'https://github.com/nats-io/nats-server/pull/7458',
+    standing: 'bug',
+    module: 'systems/nats.ts',
+    workload: 'log',
+    options: { version: '2.12.1' },
+    correction: { version: '2.12.2' },
+    settings: '--nemesis none --rate 1000 --time-limit 10 --recovery-timeout 15',
+    isKeptApart: true,
+  },
+  {
+    ...kafka,
+    name: 'kafka-acks',
+    anomaly: 'With `acks=1`, a failover loses the records that only the old leader has.',
+    report: 'https://kafka.apache.org/documentation/#producerconfigs_acks',
+    options: { acks: '1' },
+    correction: { acks: 'all' },
+    settings: `${cutOffLeader} --final-restart none`,
+    isKeptApart: true,
+  },
+  {
+    ...kafka,
+    name: 'kafka-unclean',
+    anomaly: 'An unclean election loses records that all in-sync replicas acknowledged.',
+    report: 'https://aphyr.com/posts/293-jepsen-kafka',
+    options: { replicas: '2', unclean: 'true' },
+    correction: { unclean: 'false' },
+    settings:
+      '--nemesis partition:shape=isolate-leader:at=2:for=10 --nemesis pause:target=leader:at=11:for=8 --time-limit 25 --final-restart none',
+    scenario: 4,
   },
   {
     ...etcdLocks,
