@@ -16,6 +16,8 @@ export interface LogScan {
   advance(result: unknown): boolean;
   /** How many positions remain up to the last entry that any response has shown. */
   remaining(): number;
+  /** How many pauses its slowest reader took until its first entry. Set by `scanAll`. */
+  startPauses?: number;
 }
 
 /**
@@ -62,8 +64,10 @@ async function readToEnd(scan: LogScan, clock: Clock, perform: Perform, deadline
   let hasStarted = false;
   for (;;) {
     const remaining = scan.remaining();
-    // A new reader may take long to connect, and the next round's would have to start again.
-    const isIdle = idleCount >= idlePausesMs.length && (hasStarted || deadline.isExpired());
+    // A new reader may take long to connect, and the next round's would have to start again. At
+    // the end of a log that lost its tail it gets no entry, so earlier readers set the limit.
+    const startPauses = hasStarted || deadline.isExpired() ? 0 : (scan.startPauses ?? Number.POSITIVE_INFINITY);
+    const isIdle = idleCount >= idlePausesMs.length + startPauses;
     const isFinal = remaining === 0 || isIdle;
     const { type, value } = await call(isFinal ? { ...scan.read, final: true } : scan.read);
     if (type !== 'ok' || !scan.advance(value)) {
@@ -72,6 +76,9 @@ async function readToEnd(scan: LogScan, clock: Clock, perform: Perform, deadline
 
     // If a final read gets further after all, a later one supersedes it.
     if (scan.remaining() < remaining) {
+      if (!hasStarted) {
+        scan.startPauses = Math.max(scan.startPauses ?? 0, idleCount);
+      }
       idleCount = 0;
       hasStarted = true;
     } else if (isFinal) {
