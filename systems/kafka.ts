@@ -23,6 +23,9 @@ const replicasFrom = (id: number, cluster: ClusterInfo): number[] =>
  *
  * Of two replicas, one may be the only one in sync. If that fails, the topic is unavailable, or an
  * unclean election loses records.
+ *
+ * It needs Maven and `npm install @platformatic/kafka@1.22.0`. Idempotent producers, transactions,
+ * consumer groups, replacements and upgrades are not tested, and no fault aims at the controller.
  */
 export default defineSystem({
   name: 'kafka',
@@ -30,6 +33,7 @@ export default defineSystem({
     version: { summary: 'the server version', default: '4.4.0' },
     acks: { summary: 'the replicas that acknowledge a record', default: 'all', values: ['all', '1'] },
     replicas: { summary: 'the nodes that store each topic', default: 'all', values: ['all', '2'] },
+    disks: { summary: 'log directories, between which a rebalance moves replicas', default: '1', values: ['1', '2'] },
     unclean: { summary: 'unclean.leader.election.enable', default: 'false', values: ['false', 'true'] },
   },
   image: ({ version }) => kafkaImage(version),
@@ -41,7 +45,7 @@ controller.quorum.voters=${cluster.nodes.map((node) => `${idOf(node.name, cluste
 controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://${host}:9092,CONTROLLER://${host}:9093
 metadata.log.dir=/data/metadata
-log.dirs=/data/a,/data/b
+log.dirs=${cluster.options.disks === '2' ? '/data/a,/data/b' : '/data/a'}
 min.insync.replicas=${Math.ceil(replicaCount(cluster) / 2)}
 unclean.leader.election.enable=${cluster.options.unclean}
 
@@ -82,10 +86,12 @@ log.cleaner.dedupe.buffer.size=2097152
     transferLeadership: (leader, to, cluster) =>
       Broker.with(leader, (broker) => broker.reassign(() => replicasFrom(idOf(to.name, cluster), cluster))),
     rebalance: (node, cluster) =>
-      Broker.with(node, (broker) =>
-        broker.reassign((topic) => replicasFrom(idOf(node.name, cluster) + topic, cluster)),
-      ),
-    moveReplicas: (node) => Broker.with(node, (broker) => broker.moveReplicas()),
+      Broker.with(node, async (broker) => {
+        if (cluster.options.disks === '2') {
+          await broker.moveReplicas();
+        }
+        await broker.reassign((topic) => replicasFrom(idOf(node.name, cluster) + topic, cluster));
+      }),
   },
   clients: {
     log: async (node, cluster) => {

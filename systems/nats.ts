@@ -21,7 +21,7 @@ async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
  * A log is a subject, and its offsets are the stream's sequence numbers. Any replica may serve a
  * poll, so replicas that differ are noticed. Each element of a set is a message with its own
  * subject, so the stream's list of subjects is the set. Reading by a consumer would write to the
- * cluster's log, and that hides the loss of the stream in 2.10.20.
+ * cluster's log, and that hides the loss of the stream in 2.10.20. So consumers are not tested.
  */
 export default defineSystem({
   name: 'nats',
@@ -40,6 +40,7 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
   }),
   port: 4222,
   nodes: 3,
+  survives: ['partition', 'kill', 'pause', 'power', 'transfer'],
   failoverMs: 30_000,
   // Followers respond to requests about the stream if it has no leader.
   guarantees: () => ({ set: 'eventual' }),
@@ -65,7 +66,11 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
     return { isLeader: replica.cluster?.leader === node.name, applied };
   },
   version: async (node) => (await monitor<{ version: string }>(node, 'varz')).version,
-  actions: { stepDown: (node) => requestOnce(node, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', {}) },
+  actions: {
+    // Versions before 2.11 cannot choose the successor.
+    transferLeadership: (leader, to) =>
+      requestOnce(leader, '$JS.API.STREAM.LEADER.STEPDOWN.chaos', { placement: { preferred: to.name } }),
+  },
   clients: {
     log: async (node) => {
       const { request, directGet, close } = await open(node);

@@ -1,10 +1,11 @@
-// Requests to one broker. They use the protocol layer of @platformatic/kafka 1.22, because its
+// Requests to one broker. They use the protocol layer of @platformatic/kafka, because its
 // producers and consumers choose their brokers, and retry. Every topic has one partition.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import * as kafka from '@platformatic/kafka';
 import { Refused, type TestedNode } from 'raft-chaos';
 
-const timeoutMs = 5000;
+const timeoutMs = 9000;
 const maxFetchBytes = 64 * 1024;
 
 /** A replica that lags behind responds with one of these errors. */
@@ -17,9 +18,11 @@ export class Broker {
     const broker = new Broker();
     // An error also rejects the pending requests.
     broker.#connection.on('error', () => {});
-    await broker.#connection.connect(host, port).catch((error: Error) => {
-      throw error.cause ?? error;
-    });
+    try {
+      await broker.#connection.connect(host, port);
+    } catch (error) {
+      throw (error as Error).cause ?? error;
+    }
     return broker;
   }
 
@@ -88,18 +91,25 @@ export class Broker {
     }
   }
 
-  /** Starts to move each of this broker's replicas to its next log directory. */
+  /** Moves each of this broker's replicas to its next log directory. */
   async moveReplicas(): Promise<void> {
     const all = [...(await this.partitions()).keys()].map((name) => ({ name, partitions: [0] }));
-    const { results } = await responseOf(kafka.describeLogDirsV4.api.async(this.#connection, all));
+    const describe = () => responseOf(kafka.describeLogDirsV4.api.async(this.#connection, all));
+    const { results } = await describe();
     const moves = results.map(({ topics }, index) => ({
       path: results[(index + 1) % results.length]!.logDir,
-      topics: topics
-        .filter(({ partitions }) => partitions.some(({ isFutureKey }) => !isFutureKey))
-        .map(({ name }) => ({ name, partitions: [0] })),
+      topics: topics.filter((topic) => !isArriving(topic)).map(({ name }) => ({ name, partitions: [0] })),
     }));
     await responseOf(kafka.alterReplicaLogDirsV2.api.async(this.#connection, moves));
+
+    while ((await describe()).results.some(({ topics }) => topics.some(isArriving))) {
+      await sleep(100);
+    }
   }
+}
+
+function isArriving({ partitions }: { readonly partitions: readonly { readonly isFutureKey: boolean }[] }): boolean {
+  return partitions.some(({ isFutureKey }) => isFutureKey);
 }
 
 function recordsOf({ firstOffset, records }: kafka.RecordsBatch) {

@@ -32,7 +32,6 @@ const kafka = {
   module: 'systems/kafka.ts',
   workload: 'log',
   kinds: lost,
-  standing: 'documented',
 };
 const notes = {
   module: 'examples/services/notes/system.ts',
@@ -241,15 +240,32 @@ export const rows = [
     module: 'systems/nats.ts',
     workload: 'log',
     options: { version: '2.12.1' },
-    correction: { version: '2.12.2' },
+    correction: { version: '2.15.3' },
     settings: '--nemesis none --rate 1000 --time-limit 10 --recovery-timeout 15',
     isKeptApart: true,
+  },
+  {
+    ...kafka,
+    name: 'kafka-disks',
+    anomaly:
+      'A broker that is killed while it moves a replica to another disk cannot start until it is repaired by hand.',
+    kinds: ['node-crash'],
+    draft: 'kafka.md',
+    discovery:
+      "**Kafka.** The first default run with actions found it. Kafka's error message foresees this state, but attributes it to a failed disk. " +
+      "We could not search Kafka's own tracker. The module had two log directories then, and now has one by default.",
+    options: { disks: '2' },
+    correction: { disks: '1' },
+    settings:
+      '--nemesis action:name=rebalance:fault=kill:before=rename*-delete:at=4:for=1 --time-limit 15 --final-restart none',
+    scenario: 2,
   },
   {
     ...kafka,
     name: 'kafka-acks',
     anomaly: 'With `acks=1`, a failover loses the records that only the old leader has.',
     report: 'https://kafka.apache.org/documentation/#producerconfigs_acks',
+    standing: 'documented',
     options: { acks: '1' },
     correction: { acks: 'all' },
     settings: `${cutOffLeader} --final-restart none`,
@@ -260,6 +276,7 @@ export const rows = [
     name: 'kafka-unclean',
     anomaly: 'An unclean election loses records that all in-sync replicas acknowledged.',
     report: 'https://aphyr.com/posts/293-jepsen-kafka',
+    standing: 'documented',
     options: { replicas: '2', unclean: 'true' },
     correction: { unclean: 'false' },
     settings:
