@@ -25,7 +25,7 @@ describe('bad usage exits with 254, and prints the problem and a remedy', () => 
     [['run', '--nemesis', 'kill:nodes=n9'], 'unknown or duplicate node n9', 'The nodes are n1, n2'],
     [
       ['run', '--system', etcd, '--nemesis', 'membership'],
-      'has no actions.changeMembers, which --nemesis membership needs',
+      'has no actions.changeMembers or actions.removeMember, which --nemesis membership needs',
       'omit the nemesis',
     ],
     [['run', '--system', etcd, '--bug', 'lost-ack'], 'has no planted bugs', 'Omit --bug'],
