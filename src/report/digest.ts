@@ -5,6 +5,7 @@ import { shellQuote } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { type Episode, findEpisodes, formatWait, shapeOf } from '../checker/episodes.ts';
+import { faultKindOf } from '../checker/health/actions.ts';
 import { missedTargets } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex } from '../checker/health/final-restart.ts';
 import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
@@ -182,7 +183,7 @@ const leaderFaults: readonly string[] = ['membership', 'transfer'];
 export function untestedFaults(spec: RunSpec, { faults }: Results): readonly string[] {
   const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
   // A kind that was requested but never injected already has a warning.
-  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
+  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...faults.map(faultKindOf)]);
   return nodeNemesisKinds
     .map(({ name }) => name)
     .filter((name) => name !== 'partition' || machinesOf(spec).length > 1)
