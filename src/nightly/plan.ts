@@ -200,7 +200,7 @@ function isSwarm(backend: Backend, fixedSeed: number | undefined): boolean {
 
 /** Returns the spec of one run of a test. Throws a UsageError if its options are invalid. */
 function exampleSpec(request: RunRequest, fixedSeed: number | undefined): RunSpec {
-  return isSwarm(request.backend, fixedSeed) ? drawSpec(request, 0) : resolveSpec(request, fixedSeed ?? 0);
+  return isSwarm(request.backend, fixedSeed) ? drawSpec(request, 0) : resolveSpec(request, fixedSeed ?? 1);
 }
 
 /** Takes from `example` the settings that are the same in all runs of its test. */
