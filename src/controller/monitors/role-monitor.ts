@@ -30,8 +30,8 @@ export function watchSteps(cluster: Cluster, record: RecordOperation): () => Pro
 /**
  * Polls each node 2 to 10 times a second to see whether it leads. Role changes are recorded as
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
- * because their roles can be read from the traces. `rules` and the run's monitors get the responses.
- * Returns a function that stops the polling.
+ * because their roles can be read from the traces. `rules` and the run's monitors get the
+ * responses. Returns a function that stops the polling.
  */
 export function watchRoles({ cluster, record, steps, replicas }: Run, rules: StatusRules | null): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);
