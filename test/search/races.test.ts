@@ -42,6 +42,16 @@ describe('bursts', () => {
     expect(new Set(all.flat().map(({ id }) => id)).size).toBe(60);
   });
 
+  it.each([undefined, 'only'])('mix functions if the only choice picks the function, with the key %s', (key) => {
+    const bursts = new Bursts(seekableRandom(1));
+    const next = () => ({ f: bursts.random.pick(['visit', 'logout']), ...(key && { key }) });
+    const sizes = Array.from({ length: 40 }, (_, seed) => {
+      const shared = bursts.begin(seed);
+      return new Set([1, 2, 3].map(() => bursts.generate(shared, next).f)).size;
+    });
+    expect(sizes.filter((size) => size === 2).length).toBeGreaterThan(8);
+  });
+
   it('keep their keys in a script', async () => {
     const spec = specOf({ backend: 'sim', nodeCount: 1, workload: 'register', nemeses: [], timeLimitMs: 600 }, 1);
     const script = { faults: [], operations: [] as ScriptedOperation[], ending: fullEnding };

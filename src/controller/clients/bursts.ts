@@ -16,13 +16,17 @@ export interface SharedChoice {
  */
 const maxAlternatives = 100_000;
 
+/** After this many bursts of one function each, the shared choice probably picks the function. */
+const maxUnmixedBursts = 3;
+
 /**
  * Gives the operations of a burst the same key, by making the workload choose it for each of them.
  * Overwriting their keys would break what a workload keeps for each key, such as its next unique
  * value, and so cause false anomalies.
  *
  * Which choice decides the key is found by trial: after a burst whose keys differed or were absent,
- * the next choice is shared.
+ * the next choice is shared. Many races need two different functions, so the trial also moves on
+ * from a choice that has never let a burst mix them.
  */
 export class Bursts {
   /** The workload's source of randomness. */
@@ -31,6 +35,12 @@ export class Bursts {
   /** The keys of the current burst's operations, and the most choices that one of them has made. */
   readonly #keys = new Set<Invocation['key']>();
   #maxChoiceCount = 0;
+  /** The functions of the operations that made the shared choice, in this burst and in all. */
+  readonly #functions = new Set<string>();
+  readonly #allFunctions = new Set<string>();
+  /** The positions at which a burst has had different functions. */
+  readonly #mixingPositions = new Set<number>();
+  #burstsAtPosition = 0;
   /** The operation that is being generated, if it belongs to a burst. */
   #current: { readonly shared: SharedChoice; choiceCount: number } | null = null;
 
@@ -54,9 +64,21 @@ export class Bursts {
 
   /** Begins a burst, and returns what its operations share. */
   begin(seed: number): SharedChoice {
-    if (this.#keys.size > 1 || this.#keys.has(undefined)) {
-      this.#position = this.#position + 1 < this.#maxChoiceCount ? this.#position + 1 : 0;
+    if (this.#functions.size > 1) {
+      this.#mixingPositions.add(this.#position);
     }
+    const neverMixes =
+      this.#allFunctions.size > 1 &&
+      this.#burstsAtPosition >= maxUnmixedBursts &&
+      !this.#mixingPositions.has(this.#position);
+    if (this.#keys.size > 1 || this.#keys.has(undefined) || neverMixes) {
+      // If operations make only one choice, the second position shares nothing.
+      this.#position = this.#position + 1 < Math.max(2, this.#maxChoiceCount) ? this.#position + 1 : 0;
+      this.#burstsAtPosition = 0;
+    }
+
+    this.#burstsAtPosition++;
+    this.#functions.clear();
     this.#keys.clear();
     this.#maxChoiceCount = 0;
     return { position: this.#position, seed };
@@ -75,6 +97,10 @@ export class Bursts {
     this.#current = null;
     if (typeof result === 'object') {
       this.#keys.add(result.key);
+      if (current.choiceCount > shared.position) {
+        this.#functions.add(result.f);
+        this.#allFunctions.add(result.f);
+      }
     }
     this.#maxChoiceCount = Math.max(this.#maxChoiceCount, current.choiceCount);
     return result;
