@@ -40,7 +40,7 @@ export class Broker {
     this.#connection.socket.destroy();
   }
 
-  /** The partition of each topic, as far as this broker knows. `leaderId` is -1 without a leader. */
+  /** The partition of each topic, as this broker knows it. Without a leader, its id is -1. */
   async partitions() {
     const request = kafka.metadataV12.api.async(this.#connection, null);
     const { topics } = await responseOf(request, ['LEADER_NOT_AVAILABLE']);
@@ -61,7 +61,7 @@ export class Broker {
     return Number((response as kafka.produceV9.ProduceResponse).responses[0]!.partitionResponses[0]!.baseOffset);
   }
 
-  /** Resolves to the next committed records of this broker's own replicas, from these offsets on. */
+  /** Resolves to the committed records of this broker's own replicas, from these offsets on. */
   async fetch(offsets: readonly (readonly [topic: string, offset: number])[]) {
     const common = { partition: 0, currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: maxFetchBytes };
     const topics = offsets.map(([topicId, offset]) => ({
