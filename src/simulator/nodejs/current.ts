@@ -5,6 +5,7 @@
 // `Math.random`, and the events for uncaught errors, for example. Those are patched here to act for
 // the current process. While there is none, they behave as before, so the patches are never undone.
 
+import buffer from 'node:buffer';
 import { IncomingMessage, OutgoingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import process from 'node:process';
@@ -13,6 +14,7 @@ import type { EventLoop } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
 import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
+import { type BuiltinChanges, patchReflection } from './builtin-changes.ts';
 import { patchLocale, useTimeZone } from './locale.ts';
 
 /** The events that Node emits for uncaught errors. */
@@ -22,7 +24,8 @@ export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
 interface CurrentProcess {
   readonly name: string;
   readonly env: NodeJS.ProcessEnv;
-  readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop };
+  readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop; readonly warn?: ((message: string) => void) | undefined };
+  readonly builtinChanges: BuiltinChanges;
   readonly random: Random;
   readonly globals: Readonly<Record<string, unknown>> | null;
   handleUncaught(error: unknown, origin?: ErrorOrigin, promise?: unknown): void;
@@ -41,13 +44,29 @@ interface CurrentProcess {
  */
 let current: CurrentProcess | null = null;
 
+function switchTo(next: CurrentProcess | null): void {
+  current?.builtinChanges.undo();
+  current = next;
+  current?.builtinChanges.apply();
+}
+
+/** Ends the turn of the current process, and begins that of `next`. */
+function beginTurn(next: CurrentProcess | null): void {
+  current?.builtinChanges.collect();
+  switchTo(next);
+}
+
+export function isCurrent(process: CurrentProcess): boolean {
+  return process === current;
+}
+
 /**
  * Runs an event handler as the given simulated process. The process remains current afterwards, so
  * that its `process.nextTick` and promise callbacks are attributed to it too. The caller must call
  * the returned function once those have run.
  */
 export function enterProcess(process: CurrentProcess, event: () => void): () => void {
-  current = process;
+  beginTurn(process);
   heartbeat();
   useTimeZone(process.env);
   try {
@@ -56,7 +75,7 @@ export function enterProcess(process: CurrentProcess, event: () => void): () => 
     try {
       process.handleUncaught(error);
     } catch (harnessError) {
-      current = null;
+      beginTurn(null);
       throw harnessError;
     }
   }
@@ -71,11 +90,11 @@ export function currentRefusals(): CurrentProcess['refusals'] | undefined {
 /** Runs code of the harness, such as a compiler, in the middle of a simulated process's turn. */
 export function runAsHarness<Value>(call: () => Value): Value {
   const previous = current;
-  current = null;
+  switchTo(null);
   try {
     return call();
   } finally {
-    current = previous;
+    switchTo(previous);
     heartbeat();
   }
 }
@@ -85,7 +104,7 @@ export function leaveProcess(): void {
   try {
     current?.endTurn();
   } finally {
-    current = null;
+    beginTurn(null);
   }
 }
 
@@ -123,6 +142,8 @@ export function installPatches(): void {
   patchRealm(globalThis);
   addNodeLocator(() => current?.name);
   patchBlob();
+  patchFile();
+  patchReflection(() => current);
   if (Number.parseInt(process.versions.node, 10) <= 22) {
     speedUpHttpMessages();
   }
@@ -361,6 +382,20 @@ function patchBlob(): void {
   });
 }
 
+/** Node's `File` would take its default `lastModified` from the real clock. */
+function patchFile(): void {
+  const patched = new Proxy(buffer.File, {
+    construct: (real, args, newTarget) => {
+      const [parts, name, options] = args;
+      const dated = [parts, name, { type: options?.type, endings: options?.endings, lastModified: options?.lastModified ?? Date.now() }];
+      return Reflect.construct(real, current === null || args.length < 2 ? args : dated, newTarget);
+    },
+  });
+  patched.prototype.constructor = patched;
+  Object.assign(buffer, { File: patched });
+  Object.assign(globalThis, { File: patched });
+}
+
 /**
  * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new
  * hidden class for every property that is added to them, so its inline caches miss in all of Node's
@@ -386,6 +421,9 @@ function speedUpHttpMessages(): void {
   };
 }
 
+/** The names that are on the real `globalThis` only because of `shareGlobal`. */
+export const sharedGlobalNames = new Set<PropertyKey>();
+
 /**
  * Makes the bare identifier `name` work after a simulated program sets `globalThis[name]`. A
  * program's `globalThis` is its own object, but bare identifiers are looked up on the real one.
@@ -395,6 +433,7 @@ export function shareGlobal(name: string): void {
   if (name in globalThis) {
     return;
   }
+  sharedGlobalNames.add(name);
   Object.defineProperty(globalThis, name, {
     configurable: true,
     get: () => {

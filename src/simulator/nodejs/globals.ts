@@ -1,8 +1,10 @@
 import { Console } from 'node:console';
+import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import { shareGlobal } from './current.ts';
+import { sharedGlobalNames, shareGlobal } from './current.ts';
+import { createPerformanceGlobals } from './modules/performance.ts';
 import type { SimTimers } from './modules/timers.ts';
-import { stubFunction } from './not-simulated.ts';
+import { stubFunction, throwNotSimulated } from './not-simulated.ts';
 import { defineValue } from './override-module.ts';
 import type { SimProcess } from './sim-process.ts';
 
@@ -16,7 +18,9 @@ export const globalNames = [
   'globalThis',
   'Date',
   'Math',
+  'Atomics',
   'performance',
+  'PerformanceObserver',
   'console',
   'crypto',
   'setTimeout',
@@ -79,22 +83,34 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
       }
       return Reflect.defineProperty(target, name, property);
     },
+    has: (target, name) => (sharedGlobalNames.has(name) ? Object.hasOwn(target, name) : name in target),
   });
 
-  const loadUndici = (file: string) => asPartOfNode(() => undici(file));
+  const webClasses = new Map<string, Constructor>();
+  const undiciFiles = new Map<string, Record<string, unknown>>();
+  const loadUndici = (file: string) =>
+    getOrCreate(undiciFiles, file, () => {
+      const exports = asPartOfNode(() => undici(file));
+      // The program knows only the proxies, and may compare `response.constructor` with them.
+      for (const [name, proxy] of webClasses) {
+        if (name in exports) {
+          (exports[name] as Constructor).prototype.constructor = proxy;
+        }
+      }
+      return exports;
+    });
 
   const values = {
     process,
     global: globalProxy,
     globalThis: globalProxy,
-    Date: new Proxy(Date, {
-      get: (target, key) => (key === 'now' ? simProcess.machine.clock.wallMs : Reflect.get(target, key)),
-    }),
+    Date,
     Math: Object.create(null, {
       ...Object.getOwnPropertyDescriptors(Math),
       random: { value: () => simProcess.random.fraction(), writable: true, configurable: true },
     }),
-    performance: createPerformance(simProcess),
+    Atomics: createAtomics(simProcess),
+    ...createPerformanceGlobals(simProcess),
     console: Object.assign(new Console({ stdout: process.stdout, stderr: process.stderr }), { Console }),
     crypto,
     ...timerFunctions,
@@ -113,6 +129,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
   }
   for (const [name, file] of Object.entries(webClassFiles)) {
     const webClass = lazyClass(() => loadUndici(file)[name] as Constructor);
+    webClasses.set(name, webClass);
     defineValue(globals, name, webClass);
   }
 
@@ -157,25 +174,30 @@ function lazyClass(load: () => Constructor): Constructor {
     construct: (_, args, newTarget) => Reflect.construct(load(), args, newTarget === proxy ? load() : newTarget),
     get: (_, key) => Reflect.get(load(), key),
     has: (_, key) => Reflect.has(load(), key),
+    ownKeys: () => Reflect.ownKeys(load()),
+    defineProperty: (_, key, property) => Reflect.defineProperty(load(), key, { ...property, configurable: true }),
+    getOwnPropertyDescriptor: (_, key) => {
+      const property = Reflect.getOwnPropertyDescriptor(load(), key);
+      return key === 'prototype' ? { ...property, writable: true } : property;
+    },
   });
   return proxy;
 }
 
-function createPerformance(simProcess: SimProcess): object {
-  const { clock } = simProcess.machine;
-  const originMs = clock.wallMs() - clock.nowNs() / 1e6;
-  const noop = { value: () => undefined };
-  return Object.create(performance, {
-    now: { value: () => simProcess.readClockNs() / 1e6 },
-    timeOrigin: { value: originMs },
-    mark: noop,
-    measure: noop,
-    clearMarks: noop,
-    clearMeasures: noop,
-    markResourceTiming: noop,
-    eventLoopUtilization: { value: () => ({ idle: 0, active: 0, utilization: 0 }) },
-    toJSON: { value: () => ({ timeOrigin: originMs }) },
-  });
+/** Programs use `Atomics.wait` to sleep. No other thread exists that could end the wait early. */
+function createAtomics({ machine }: SimProcess): object {
+  const wait = (array: Int32Array, index: number, value: number, timeoutMs?: number): string => {
+    const outcome = Atomics.wait(array, index, value, 0);
+    if (outcome === 'timed-out') {
+      const durationMs = Math.max(0, Number(timeoutMs));
+      if (!Number.isFinite(durationMs)) {
+        throwNotSimulated('Atomics.wait without a timeout');
+      }
+      machine.eventLoop.block(durationMs);
+    }
+    return outcome;
+  };
+  return Object.assign(Object.create(Atomics), { wait });
 }
 
 /**

@@ -12,6 +12,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { errorCode } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
+import { type BuiltinChanges, findAssignedBuiltins } from './builtin-changes.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames, type SimGlobals } from './globals.ts';
 import type { Preloads } from './node-options.ts';
@@ -40,6 +41,7 @@ interface AsyncLoad {
 
 export interface ModuleLoaderOptions {
   readonly globals: SimGlobals;
+  readonly builtinChanges: BuiltinChanges;
   /**
    * Returns the program's version of a built-in Node module. `name` excludes the `node:` prefix.
    */
@@ -71,6 +73,8 @@ interface ModuleInfo {
   readonly paths: readonly string[];
   /** Whether the module is part of the program's own code, and not of a package. */
   readonly isUserCode: boolean;
+  /** Found when the module first runs. */
+  assignedBuiltins?: ReturnType<typeof findAssignedBuiltins>;
 }
 
 /**
@@ -353,11 +357,15 @@ export class ModuleLoader {
 
   #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
     const { filename, path, exports } = module;
-    const { globals, reached } = this.#options;
+    const { globals, reached, builtinChanges } = this.#options;
+    const info = getModuleInfo(filename);
     // The code is instrumented even if nobody needs coverage, so that a single run executes the
     // same code as a run of a swarm.
-    const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: getModuleInfo(filename).isUserCode });
+    const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: info.isUserCode });
     const code = factory(...globalNames.map((name) => globals[name]));
+
+    info.assignedBuiltins ??= info.isUserCode ? findAssignedBuiltins(getSource(filename).text) : [];
+    builtinChanges.watchModule(info.assignedBuiltins);
 
     const report = createCoverageReporter(filename, reached);
 

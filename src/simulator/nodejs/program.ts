@@ -75,6 +75,7 @@ export class Program {
     const modules: ModuleLoader = new ModuleLoader({
       globals,
       builtin,
+      builtinChanges: simProcess.builtinChanges,
       reached: machine.onRareState ?? null,
       onLoad: (loaded, exports) => announceDriverCalls(loaded, exports, simProcess.callSites),
       substitute: createSubstitutes(

@@ -10,6 +10,7 @@ import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import { parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ClusterInfo, SimulatedMachine } from '../../system/definition.ts';
+import { BuiltinChanges } from './builtin-changes.ts';
 import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
 import { restoreTimeZone } from './locale.ts';
@@ -83,6 +84,7 @@ export class SimProcess {
    * incoming connection.
    */
   readonly asyncResource = new AsyncResource('PROCESS');
+  readonly builtinChanges = new BuiltinChanges();
   isDead = false;
   /** A program's environment variables. They decide its time zone and locale. */
   readonly env: NodeJS.ProcessEnv = {};

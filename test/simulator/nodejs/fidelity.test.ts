@@ -21,6 +21,7 @@ const sharedProcessFiles = [
   'modules.mjs',
   'net.mjs',
   'timers.mjs',
+  'tls.mjs',
   'web.mjs',
 ];
 const isolatedFiles = ['process.mjs'];

@@ -143,6 +143,7 @@ const systems = [
   styled('leader-only', 'bad-deposed', 'register'),
   styled('leader-only', 'bad-zombie', 'register'),
   { is: 'correct', system: pathOf('import-method') },
+  { is: 'correct', system: pathOf('shared-prototype') },
   { is: 'correct', system: pathOf('memory'), workload: 'bank' },
   { is: 'broken', system: pathOf('forgetful'), workload: 'register' },
 

@@ -10,6 +10,7 @@ import { NotSimulatedError, stubModule, stubRemaining } from '../not-simulated.t
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { createChildProcessModule } from './child-process.ts';
+import { createDiagnosticsChannelModule } from './diagnostics-channel.ts';
 import { createDnsModule, type Lookup } from './dns.ts';
 import { createFsModule, homeDirectory } from './files.ts';
 import { createHttpModule } from './http.ts';
@@ -22,7 +23,7 @@ import { createZlibModule } from './zlib.ts';
 
 /** Built-in Node modules that only perform computation. Simulated programs use them unmodified. */
 const pureModules = new Set([
-  ...['assert', 'assert/strict', 'async_hooks', 'buffer', 'constants', 'diagnostics_channel', 'events', 'path'],
+  ...['assert', 'assert/strict', 'async_hooks', 'buffer', 'constants', 'events', 'path'],
   ...['path/posix', 'path/win32', 'punycode', 'querystring', 'readline', 'readline/promises', 'stream'],
   ...['stream/consumers', 'stream/promises', 'stream/web', 'string_decoder', 'sys', 'url', 'util', 'util/types'],
   ...['_stream_duplex', '_stream_passthrough', '_stream_readable', '_stream_transform', '_stream_writable'],
@@ -91,6 +92,7 @@ class Builtins {
       cluster: createClusterModule,
       console: () => simProcess.globals?.console,
       crypto: () => crypto,
+      diagnostics_channel: () => createDiagnosticsChannelModule(simProcess),
       dns: () => createDnsModule(simProcess),
       'dns/promises': () => (this.get('dns') as ModuleExports)['promises'],
       fs: () => createFsModule(simProcess, folder, process),
@@ -156,6 +158,7 @@ function createPerfHooksModule({ globals }: SimProcess): ModuleExports {
   const switches = { enable: () => true, disable: () => true };
   return overrideModule(perfHooks, {
     performance: globals?.performance,
+    PerformanceObserver: globals?.PerformanceObserver,
     monitorEventLoopDelay: () => Object.assign(perfHooks.createHistogram(), switches),
   });
 }

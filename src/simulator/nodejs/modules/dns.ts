@@ -6,6 +6,7 @@ import { unknownHostWarning } from '../../../system/stubs.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { systemError } from '../system-error.ts';
+import { isLoopback } from './host-addresses.ts';
 
 /** The duration of a DNS query, in milliseconds of virtual time. */
 const queryLatencyMs = 0.02;
@@ -32,6 +33,7 @@ const unsupportedQueries = {
   resolvePtr: 'queryPtr',
   resolveSoa: 'querySoa',
   resolveSrv: 'querySrv',
+  resolveTlsa: 'queryTlsa',
   resolveTxt: 'queryTxt',
   resolveAny: 'queryAny',
   reverse: 'getHostByAddr',
@@ -40,6 +42,7 @@ const unsupportedQueries = {
 /** A version of `node:dns` that resolves only the simulation's host names. */
 export function createDnsModule(simProcess: SimProcess): ModuleExports {
   const { lookup, lookupPromise } = createLookup(simProcess);
+  const { lookupService, lookupServicePromise } = createLookupService(simProcess);
   const queries = createQueries(simProcess);
   const promises = Object.fromEntries(Object.entries(queries).map(([name, query]) => [name, promisify(query)]));
   const servers = { setServers: () => undefined, getServers: () => [] };
@@ -47,8 +50,9 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
     ...queries,
     ...servers,
     lookup,
+    lookupService,
     Resolver: createResolverClass(queries),
-    promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: createResolverClass(promises) },
+    promises: { ...promises, ...servers, lookup: lookupPromise, lookupService: lookupServicePromise, Resolver: createResolverClass(promises) },
   });
 }
 
@@ -100,6 +104,32 @@ function createLookup(simProcess: SimProcess) {
     });
   Object.defineProperty(lookup, promisify.custom, { value: lookupPromise });
   return { lookup, lookupPromise };
+}
+
+/** Simulated machines have no /etc/services, so the name of a service is its port. */
+function createLookupService(simProcess: SimProcess) {
+  function lookupService(address: string, port: number, callback: Done): void {
+    // Let Node throw its usual error. Without a callback it asks no name server.
+    if (isIP(address) === 0 || typeof callback !== 'function') {
+      dns.lookupService(address, port, undefined as never);
+    }
+    const done = AsyncResource.bind(callback);
+    simProcess.schedule(queryLatencyMs, () => {
+      const hostname = isLoopback(address) ? 'localhost' : simProcess.addresses.hostAt(address);
+      if (hostname === undefined) {
+        done(systemError('ENOTFOUND', 'getnameinfo', { hostname: address }));
+      } else {
+        done(null, hostname, String(port));
+      }
+    });
+  }
+
+  const lookupServicePromise = (address: string, port: number): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      lookupService(address, port, (error, hostname, service) => (error ? reject(error) : resolve({ hostname, service })));
+    });
+  Object.defineProperty(lookupService, promisify.custom, { value: lookupServicePromise });
+  return { lookupService, lookupServicePromise };
 }
 
 /** Creates the functions that would ask a name server, such as `resolve4`, keyed by name. */

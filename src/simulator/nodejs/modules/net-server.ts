@@ -206,9 +206,10 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   }
 
   #accept(handle: KernelSocket, socket: SimSocket): void {
-    const isUnix = this.#path !== null;
+    const ipFamily = this.#address === '::' ? 'IPv6' : 'IPv4';
+    const family = this.#path === null ? ipFamily : 'unix';
     if (this.maxConnections !== undefined && this.#connectionCount >= this.maxConnections) {
-      socket.accept(handle, isUnix, () => undefined);
+      socket.accept(handle, family, () => undefined);
       socket.destroy();
       this.emit('drop', socket.address());
       return;
@@ -216,7 +217,7 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
 
     this.#connectionCount += 1;
     socket.server = this;
-    socket.accept(handle, isUnix, () => {
+    socket.accept(handle, family, () => {
       this.#connectionCount -= 1;
       this.#closeIfUnused();
     });

@@ -21,6 +21,8 @@ import { isPort, type OnReadOptions, parseSocketArgs, type SocketOptions } from 
 import { IdleTimer, type SimTimers } from './timers.ts';
 import type { UnixSockets } from './unix-sockets.ts';
 
+type SocketFamily = 'IPv4' | 'IPv6' | 'unix';
+
 type Done = (error?: Error | null) => void;
 
 /** The parts of a simulated process that are used by its sockets and servers. */
@@ -62,7 +64,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   #remote: AddressInfo | undefined;
   #local: AddressInfo | undefined;
   #isOpen = false;
-  #isUnix = false;
+  #family: SocketFamily = 'IPv4';
   #hasEnded = false;
   #isReferenced = true;
   #hasKeepAlive = false;
@@ -144,20 +146,25 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   get #remoteInfo(): AddressInfo | undefined {
     const { addresses } = this.#host.simProcess;
-    if (this.#isOpen && this.#handle !== null && !this.#isUnix) {
+    if (this.#isOpen && this.#handle !== null && this.#family !== 'unix') {
       const { host, port } = this.#handle.remote;
-      this.#remote ??= { address: addresses.machineAddress(host), family: 'IPv4', port };
+      this.#remote ??= this.#addressInfo(addresses.machineAddress(host), port);
     }
     return this.#remote;
   }
 
   get #localInfo(): AddressInfo | undefined {
     const { addresses, name } = this.#host.simProcess;
-    if (this.#isOpen && this.#handle !== null && !this.#isUnix) {
+    if (this.#isOpen && this.#handle !== null && this.#family !== 'unix') {
       const address = this.#handle.remote.host === name ? '127.0.0.1' : addresses.localAddress;
-      this.#local ??= { address, family: 'IPv4', port: this.#handle.local.port };
+      this.#local ??= this.#addressInfo(address, this.#handle.local.port);
     }
     return this.#local;
+  }
+
+  /** The network has only IPv4, whose addresses a server on `::` sees in their mapped form. */
+  #addressInfo(ipv4: string, port: number): AddressInfo {
+    return { address: this.#family === 'IPv6' ? `::ffff:${ipv4}` : ipv4, family: this.#family, port };
   }
 
   setNoDelay(): this {
@@ -221,7 +228,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     }
     this.#refreshTimers();
     this.#asyncResource = new AsyncResource('TCPWRAP');
-    this.#isUnix = Boolean(options.path);
+    this.#family = options.path ? 'unix' : 'IPv4';
     const hostName = options.host || 'localhost';
     const peer = options.path || `${hostName}:${options.port}`;
     this.#description = this.#host.simProcess.callSites?.describeConnection(peer);
@@ -269,8 +276,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
    * Attaches this socket to a connection accepted by a server. `onRelease` is called once the
    * socket has closed.
    */
-  accept(handle: KernelSocket, isUnix: boolean, onRelease: () => void): void {
-    this.#isUnix = isUnix;
+  accept(handle: KernelSocket, family: SocketFamily, onRelease: () => void): void {
+    this.#family = family;
     if (this.#host.simProcess.callSites !== null) {
       this.#description = `a connection from ${handle.remote.host} to its port ${handle.local.port}`;
     }

@@ -15,7 +15,7 @@ type TimerCallback = (...args: unknown[]) => void;
 export interface SimTimers {
   setTimeout(callback: TimerCallback, delayMs?: number, ...args: unknown[]): Timeout;
   setInterval(callback: TimerCallback, delayMs?: number, ...args: unknown[]): Timeout;
-  setImmediate(callback: TimerCallback, ...args: unknown[]): object;
+  setImmediate(callback: TimerCallback, ...args: unknown[]): Immediate;
   clearTimeout(timer: unknown): void;
   clearInterval(timer: unknown): void;
   clearImmediate(immediate: unknown): void;
@@ -320,6 +320,7 @@ export function createTimersModule(process: SimProcess): SimTimers {
 
 interface TimerOptions {
   readonly signal?: AbortSignal;
+  readonly ref?: boolean;
 }
 
 /** Builds `node:timers/promises` on top of the callback-based timer functions. */
@@ -346,11 +347,11 @@ function createPromiseTimers(
 }
 
 /** Starts a timer, and resolves to `value` when it fires. An abort stops it, and rejects. */
-function waitForTimer<Value, Handle>(
+function waitForTimer<Value, Handle extends { unref(): unknown }>(
   start: (fire: () => void) => Handle,
   stop: (handle: Handle) => void,
   value: Value,
-  { signal }: TimerOptions = {},
+  { signal, ref = true }: TimerOptions = {},
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) {
@@ -366,6 +367,9 @@ function waitForTimer<Value, Handle>(
       signal?.removeEventListener('abort', abort);
       resolve(value);
     });
+    if (!ref) {
+      handle.unref();
+    }
     signal?.addEventListener('abort', abort, { once: true });
   });
 }

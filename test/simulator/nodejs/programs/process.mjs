@@ -1,6 +1,7 @@
 // Each of these programs runs in a separate process, because some exit.
 import { writeSync } from 'node:fs';
 import net from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { say } from './say.mjs';
 
 process.on('exit', (status) => say('exit', status, process.exitCode));
@@ -153,4 +154,8 @@ export async function losesItsLastListener() {
   setTimeout(() => {
     throw new TypeError('nobody catches it');
   }, 1);
+}
+
+export function exitsDespiteUnreferencedSleep() {
+  void sleep(20_000, 'late', { ref: false }).then((value) => say('sleep', value));
 }

@@ -164,3 +164,29 @@ export async function tellsTheTime() {
   class Day extends Date {}
   say('time', new Day(5).getTime(), new Day() instanceof Day, Object.prototype.toString.call(new Date()));
 }
+
+export function sharesOneClock() {
+  const startMs = Date.now();
+  const cell = new Int32Array(new SharedArrayBuffer(4));
+  say('wait', Atomics.wait(cell, 0, 1), Atomics.wait(cell, 0, 0, 20), Date.now() - startMs >= 19);
+  say('file', Math.abs(new File([], 'a').lastModified - Date.now()) < 10_000, new File([], 'a').constructor === File);
+  say('date', new Date().constructor === Date);
+}
+
+export async function measures() {
+  const show = (entries) => entries.map(({ name, startTime, duration }) => `${name} ${startTime}+${duration}`).join();
+  const observed = new Promise((resolve) => new PerformanceObserver(resolve).observe({ entryTypes: ['measure'] }));
+  performance.mark('b', { startTime: 7 });
+  performance.mark('a', { startTime: 2 });
+  performance.measure('between', 'a', 'b');
+  performance.measure('before', { end: 'b', duration: 1 });
+  performance.measure('after', { start: 'b', duration: 3 });
+  say('entries', show(performance.getEntriesByType('mark')), show(performance.getEntriesByName('after')));
+  say('observer', show((await observed).getEntries()));
+  performance.clearMarks('a');
+  try {
+    performance.measure('cleared', 'a');
+  } catch (error) {
+    say('entries', error, typeof performance.measure('until now', 'b').duration);
+  }
+}

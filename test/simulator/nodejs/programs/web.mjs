@@ -143,3 +143,9 @@ export async function readsResponsesAsTheyCome() {
     say('client', (await reader.read()).done);
   });
 }
+
+export async function comparesConstructors() {
+  const response = await fetch('data:,x');
+  say('classes', response.constructor === Response, response.headers.constructor === Headers);
+  say('classes', Object.getOwnPropertyNames(Response).includes('json'), Object.hasOwn(Response, 'prototype'));
+}

@@ -1,0 +1,237 @@
+// Keeps a process's changes to built-in objects, such as `BigInt.prototype.toJSON`, to itself.
+//
+// All processes share one realm, because Node's own modules create their arrays and errors in it.
+// So a process's changes are applied when its turn begins, and undone when it ends. JavaScript does
+// not report assignments, and comparing all built-in objects after each turn would cost more than
+// the turn. A turn therefore compares only:
+//
+// - all of them, if it loads a module;
+// - those that it passes to a function such as `Object.defineProperty`;
+// - the properties that the process has changed before, or that its own source assigns by name.
+//
+// A change that escapes all three is shared by all processes.
+
+import { EventEmitter } from 'node:events';
+import { ClientRequest, IncomingMessage, OutgoingMessage } from 'node:http';
+import { Duplex, Readable, Stream, Writable } from 'node:stream';
+import { getOrCreate } from '../../base/multimap.ts';
+
+// The global functions are patched below, and programs may replace them.
+const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect;
+
+const globalObjectNames = [
+  ...['Object', 'Function', 'Array', 'String', 'Number', 'Boolean', 'BigInt', 'Symbol', 'Date', 'RegExp', 'Promise'],
+  ...['Map', 'Set', 'WeakMap', 'WeakSet', 'Error', 'TypeError', 'RangeError', 'SyntaxError', 'AggregateError'],
+  ...['JSON', 'Reflect', 'Intl', 'ArrayBuffer', 'Uint8Array', 'Buffer', 'URL', 'URLSearchParams', 'AbortSignal'],
+  ...['AbortController', 'EventTarget', 'Iterator'],
+].filter((name) => name in globalThis);
+
+const nodeClasses = [EventEmitter, Stream, Readable, Writable, Duplex, IncomingMessage, OutgoingMessage, ClientRequest];
+
+/** Filled by `patchReflection`, because `Date` is replaced before that. */
+const builtins = new Set<object>();
+
+/** Undefined if the property is absent. */
+type Descriptor = PropertyDescriptor | undefined;
+
+interface Property {
+  readonly owner: object;
+  readonly key: PropertyKey;
+}
+
+interface TrackedProperty extends Property {
+  /** The property as it was before the latest turn. */
+  shared: Descriptor;
+  /** The process's version, or null if it has not changed the property. */
+  own: Descriptor | null;
+}
+
+/** The changes of one process. Calls of `apply` and `undo` must alternate. */
+export class BuiltinChanges {
+  /** The built-in objects that the process has tried to freeze or seal. */
+  readonly locked = new Set<object>();
+  // Packages assign these two at any time.
+  readonly #tracked: TrackedProperty[] = [
+    { owner: Error, key: 'stackTraceLimit', shared: undefined, own: null },
+    { owner: Error, key: 'prepareStackTrace', shared: undefined, own: null },
+  ];
+  /** The objects that this turn compares, with the properties that they had. */
+  readonly #snapshots = new Map<object, Map<PropertyKey, Descriptor>>();
+
+  apply(): void {
+    for (const property of this.#tracked) {
+      property.shared = getOwnPropertyDescriptor(property.owner, property.key);
+      if (property.own !== null) {
+        write(property, property.own);
+      }
+    }
+  }
+
+  undo(): void {
+    for (let index = this.#tracked.length - 1; index >= 0; index--) {
+      const property = this.#tracked[index]!;
+      const actual = getOwnPropertyDescriptor(property.owner, property.key);
+      property.own = isSame(actual, property.shared) ? null : actual;
+      if (property.own !== null) {
+        write(property, property.shared);
+      }
+    }
+  }
+
+  /** Call this before a module runs, with the properties that its source assigns. */
+  watchModule(assigned: readonly Property[]): void {
+    if (this.#snapshots.size < builtins.size) {
+      for (const owner of builtins) {
+        this.watch(owner);
+      }
+    }
+    for (const { owner, key } of assigned) {
+      this.#track(owner, key, this.#snapshots.get(owner)?.get(key));
+    }
+  }
+
+  /** Makes all changes to `owner` in the rest of this turn the process's own. */
+  watch(owner: object): void {
+    getOrCreate(this.#snapshots, owner, () => {
+      const snapshot = new Map<PropertyKey, Descriptor>();
+      for (const key of ownKeys(owner)) {
+        snapshot.set(key, getOwnPropertyDescriptor(owner, key));
+      }
+      return snapshot;
+    });
+  }
+
+  /** Finds the changes to the watched objects. Call this at the end of a turn, before `undo`. */
+  collect(): void {
+    if (this.#snapshots.size === 0) {
+      return;
+    }
+    for (const [owner, snapshot] of this.#snapshots) {
+      for (const [key, before] of snapshot) {
+        if (!isSame(before, getOwnPropertyDescriptor(owner, key))) {
+          this.#track(owner, key, before);
+        }
+      }
+      for (const added of ownKeys(owner).filter((key) => !snapshot.has(key))) {
+        this.#track(owner, added, undefined);
+      }
+    }
+    this.#snapshots.clear();
+  }
+
+  #track(owner: object, key: PropertyKey, shared: Descriptor): void {
+    if (!this.#tracked.some((property) => property.owner === owner && property.key === key)) {
+      this.#tracked.push({ owner, key, shared, own: null });
+    }
+  }
+}
+
+function write({ owner, key }: Property, descriptor: Descriptor): void {
+  if (descriptor === undefined) {
+    deleteProperty(owner, key);
+  } else {
+    defineProperty(owner, key, descriptor);
+  }
+}
+
+function isSame(a: Descriptor, b: Descriptor): boolean {
+  if (a === undefined || b === undefined) {
+    return a === b;
+  }
+  const hasSameFlags = a.writable === b.writable && a.enumerable === b.enumerable;
+  return hasSameFlags && Object.is(a.value, b.value) && a.get === b.get && a.set === b.set;
+}
+
+/** Matches `JSON.parse =`, `Array.prototype['last'] ??=` and `(BigInt.prototype as X).toJSON =`. */
+const assignment = new RegExp(
+  String.raw`\b(${globalObjectNames.join('|')})(\.prototype)?(?: as [^;=]{1,80}?\)|\))?(?:\.|\[['"])([\w$]+)(?:['"]\])?\s*(?:\?\?|\|\|)?=(?!=)`,
+  'g',
+);
+
+/** The properties of built-in objects that a source text seems to assign. Too many do no harm. */
+export function findAssignedBuiltins(source: string): readonly Property[] {
+  return [...source.matchAll(assignment)]
+    .map(([, name = '', prototype, key = '']) => {
+      const global = Reflect.get(globalThis, name) as { readonly prototype: object };
+      return { owner: prototype === undefined ? global : global.prototype, key };
+    })
+    .filter(({ owner }) => builtins.has(owner));
+}
+
+/** Returns the simulated process whose code is running, or null. */
+type GetProcess = () => {
+  readonly builtinChanges: BuiltinChanges;
+  readonly machine: { readonly warn?: ((message: string) => void) | undefined };
+} | null;
+
+/**
+ * Patches the functions that change objects, so that a process's changes to built-in objects are
+ * noticed and can be undone.
+ */
+export function patchReflection(currentProcess: GetProcess): void {
+  const typedArray = Object.getPrototypeOf(Uint8Array);
+  for (const owner of [...globalObjectNames.map((name) => Reflect.get(globalThis, name)), typedArray, ...nodeClasses]) {
+    builtins.add(owner).add(owner.prototype ?? owner);
+  }
+
+  const watchIfBuiltin = (owner: object): boolean => {
+    const process = currentProcess();
+    if (process === null || !builtins.has(owner)) {
+      return false;
+    }
+    process.builtinChanges.watch(owner);
+    return true;
+  };
+
+  const { assign, defineProperties } = Object;
+  for (const namespace of [Object, Reflect]) {
+    const define: (owner: object, key: PropertyKey, descriptor: PropertyDescriptor) => unknown =
+      namespace.defineProperty;
+    assign(namespace, {
+      defineProperty: (owner: object, key: PropertyKey, descriptor: PropertyDescriptor) =>
+        define(owner, key, watchIfBuiltin(owner) ? undoable({ owner, key }, descriptor) : descriptor),
+    });
+  }
+  assign(Object, {
+    assign: (owner: object, source: unknown, ...others: readonly unknown[]) => {
+      watchIfBuiltin(owner);
+      return assign(owner, source, ...others);
+    },
+    defineProperties: (owner: object, descriptors: PropertyDescriptorMap) => {
+      if (!watchIfBuiltin(owner)) {
+        return defineProperties(owner, descriptors);
+      }
+      const entries = ownKeys({ ...descriptors }).map((key) => [key, undoable({ owner, key }, descriptors[key]!)]);
+      return defineProperties(owner, Object.fromEntries(entries));
+    },
+  });
+  patchLocking(currentProcess);
+}
+
+/** Only a configurable property can be removed again. */
+function undoable({ owner, key }: Property, descriptor: PropertyDescriptor): PropertyDescriptor {
+  const isPermanent = getOwnPropertyDescriptor(owner, key)?.configurable === false;
+  return isPermanent ? descriptor : { ...descriptor, configurable: true };
+}
+
+/** Freezing cannot be undone, so a process only believes that it has frozen a built-in object. */
+function patchLocking(currentProcess: GetProcess): void {
+  for (const name of ['freeze', 'seal', 'preventExtensions'] as const) {
+    const lock: (owner: object) => object = Object[name];
+    Reflect.set(Object, name, (owner: object) => {
+      const process = currentProcess();
+      if (process === null || !builtins.has(owner)) {
+        return lock(owner);
+      }
+      process.machine.warn?.(`Object.${name} had no effect on built-in objects, such as Object.prototype`);
+      process.builtinChanges.locked.add(owner);
+      return owner;
+    });
+  }
+
+  // A recursive freeze relies on these to end.
+  for (const name of ['isFrozen', 'isSealed'] as const) {
+    const isLocked = Object[name];
+    Object[name] = (owner: object) => isLocked(owner) || currentProcess()?.builtinChanges.locked.has(owner) === true;
+  }
+}

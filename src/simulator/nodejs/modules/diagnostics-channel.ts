@@ -1,0 +1,54 @@
+import diagnostics, { type Channel, type TracingChannelCollection } from 'node:diagnostics_channel';
+import { getOrCreate } from '../../../base/multimap.ts';
+import { isCurrent } from '../current.ts';
+import { type ModuleExports, overrideModule } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
+
+type Name = string | symbol;
+type Subscriber = (message: unknown, name: Name) => void;
+
+const tracingEvents = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'];
+
+/** A version of `node:diagnostics_channel` whose channels belong to one process. */
+export function createDiagnosticsChannelModule(simProcess: SimProcess): ModuleExports {
+  const channels = new Map<Name, Channel>();
+  const channel = (name: Name): Channel => getOrCreate(channels, name, () => createChannel(simProcess, name));
+  const channelsOf = (name: string) =>
+    Object.fromEntries(tracingEvents.map((event) => [event, channel(`tracing:${name}:${event}`)]));
+
+  return overrideModule(diagnostics, {
+    channel,
+    hasSubscribers: (name: Name) => channels.get(name)?.hasSubscribers ?? false,
+    subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
+    unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
+    tracingChannel: (from: unknown) =>
+      diagnostics.tracingChannel((typeof from === 'string' ? channelsOf(from) : from) as TracingChannelCollection<unknown, object>),
+  });
+}
+
+/**
+ * Creates a real channel that nobody else can look up. Node's own code, such as its HTTP server,
+ * publishes on the shared channel of that name, whose messages are forwarded during the process's
+ * turns. That begins with the first subscription, because Node skips channels without one.
+ */
+function createChannel(simProcess: SimProcess, name: Name): Channel {
+  const shared = diagnostics.channel(name);
+  const own = diagnostics.channel(Symbol());
+  const forward = (message: unknown): void => {
+    if (isCurrent(simProcess)) {
+      own.publish(message);
+    }
+  };
+
+  let isForwarding = false;
+  const subscribe = (subscriber: Subscriber): void => {
+    if (!isForwarding && !simProcess.isDead) {
+      isForwarding = true;
+      shared.subscribe(forward);
+      simProcess.machine.eventLoop.onEnd(() => shared.unsubscribe(forward));
+    }
+    // Node changes the prototype of a channel when it gets a subscriber.
+    (Object.getPrototypeOf(own) as Channel).subscribe.call(own, subscriber);
+  };
+  return Object.assign(own, { name, subscribe });
+}
