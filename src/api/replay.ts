@@ -2,6 +2,7 @@
 // unless the code has changed. A run in Docker is not: its replays get the same faults at the same
 // times, and the result says how often the verdict recurred.
 
+import * as v from 'valibot';
 import { ChaosError, UsageError } from '../base/errors.ts';
 import { parseOptions, withDefaults } from '../base/options.ts';
 import type { Results } from '../checker/verdict.ts';
@@ -160,7 +161,7 @@ function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod 
     request: {
       command: test.command,
       // Another history is an error only if the code is the same.
-      compare: (run) => (codeChanged ? null : historyMismatch(source, original, run)),
+      compare: (run) => (codeChanged ? dumpMismatch(original, run) : historyMismatch(source, original, run)),
     },
     warnings: isHistoryDamaged ? [`${history.message}. The replay uses only test.json`] : [],
     summarize: (replays) => summarizeExactReplays(original, replays, codeChanged),
@@ -183,8 +184,31 @@ function historyMismatch(
   });
 }
 
+const dumpsSchema = v.fallback(v.record(v.string(), v.object({ project: v.string(), data: v.string() })), {});
+
+/** The databases whose migration command left other data for the replay than for the original. */
+function changedDumps(original: TestRecord, replay: TestRecord) {
+  const recorded = v.parse(dumpsSchema, original.cluster['dumps']);
+  return Object.entries(v.parse(dumpsSchema, replay.cluster['dumps'])).flatMap(([name, { project, data }]) => {
+    const before = recorded[name];
+    return before === undefined || before.data === data ? [] : [{ name, isSameProject: before.project === project }];
+  });
+}
+
+/** If only the data has changed, a failure that does not recur must not pass for fixed. */
+function dumpMismatch({ test, historySha256 }: SimulatedOriginal, run: StoredRun): ChaosError | null {
+  const dump = changedDumps(test, run.test).find(({ isSameProject }) => isSameProject);
+  if (dump === undefined || historySha256 === null || run.historySha256 === historySha256) {
+    return null;
+  }
+  const cause = `the migration command left other data in ${dump.name} than for the original run`;
+  return new ChaosError('replay-differs', `the replay's history differs, and ${cause}`, {
+    remedy: 'Replay where the original result is cached, or keep times and random values out of the migrations.',
+  });
+}
+
 function summarizeExactReplays(
-  { historySha256, results }: SimulatedOriginal,
+  { test, historySha256, results }: SimulatedOriginal,
   replays: readonly ReportedRun[],
   codeChanged: boolean,
 ): Comparison {
@@ -195,7 +219,9 @@ function summarizeExactReplays(
   // With changed code, the user wants to know whether the failure is fixed.
   const diverged = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
   if (results !== null && codeChanged && diverged !== undefined) {
-    const summary = `the code has changed since the original run: ${compareVerdicts(results, diverged.results)}`;
+    const [dump] = changedDumps(test, diverged.test);
+    const changed = dump === undefined ? 'the code' : `the initial data of ${dump.name}`;
+    const summary = `${changed} has changed since the original run: ${compareVerdicts(results, diverged.results)}`;
     return { summary, ...counts, reproduced: isReproduced(results, diverged.results) };
   }
   if (historySha256 === null) {

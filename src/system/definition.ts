@@ -274,6 +274,16 @@ export interface Dependency
   readonly prepare?: (request: PrepareRequest) => Promise<Pick<Dependency, 'files' | 'simulate'>>;
 }
 
+/**
+ * The hashes of the data that a command has produced outside the simulation, and of the project's
+ * files at that time. The same files need not give the same data.
+ * @hidden
+ */
+export interface DumpDigests {
+  readonly project: string;
+  readonly data: string;
+}
+
 export interface PrepareRequest {
   /** The name of the dependency. */
   readonly name: string;
@@ -656,6 +666,8 @@ export interface SimulatedMachine {
    * from testing something, such as overlapping transactions.
    */
   readonly warn: (message: string) => void;
+  /** @hidden */
+  readonly recordDump?: ((digests: DumpDigests) => void) | undefined;
   /** @hidden */
   readonly obstacles: Obstacles;
   /**

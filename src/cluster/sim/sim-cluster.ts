@@ -159,6 +159,7 @@ export class SimCluster implements Cluster {
   #statusClient: RequestClient | null = null;
   readonly #reachedStates = new Set<string>();
   readonly #warnings = new Set<string>();
+  readonly #dumps = new Map<string, object>();
   /**
    * What the programs use but the simulator does not support. During the start, obstacles are
    * collected. A later one ends the simulation at once.
@@ -252,15 +253,16 @@ export class SimCluster implements Cluster {
       await this.#pollUntilReady('the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
     }
 
+    const dumps = this.#dumps.size === 0 ? undefined : Object.fromEntries(this.#dumps);
     const { version } = this.system;
     if (version === undefined) {
-      return { simulated: true };
+      return { simulated: true, dumps };
     }
     const first = new TestedNode(present(serverNodes[0], 'the cluster has no nodes'), this, clusterTimeoutMs);
     const systemVersion = await withTimeout(this.clock, clusterTimeoutMs, version(first, this.plan)).catch(
       (error: Error) => `unknown: ${error.message}`,
     );
-    return { simulated: true, systemVersion };
+    return { simulated: true, dumps, systemVersion };
   }
 
   clientAddress(node: string): Address {
@@ -707,6 +709,7 @@ export class SimCluster implements Cluster {
       onStep: nodes.includes(name) ? (kind) => this.#reportStep({ kind, node: name }) : undefined,
       onRareState: traced ? null : (state) => void this.#reachedStates.add(state),
       warn: (gap) => void this.#warnings.add(gap),
+      recordDump: (digests) => void this.#dumps.set(name, digests),
       obstacles: this.#obstacles,
       onUnsupported: (error) => this.#handleUnsupported(name, error),
       onFaultsChanged: () => this.#onFaultsChanged(),

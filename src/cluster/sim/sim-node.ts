@@ -54,6 +54,7 @@ export interface Observers {
   readonly onRareState: ((state: string) => void) | null;
   readonly onStep?: ((kind: 'start' | 'sync') => void) | undefined;
   readonly warn: (gap: string) => void;
+  readonly recordDump?: SimulatedMachine['recordDump'];
   readonly onCrash: (crash: NodeCrash) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
   readonly onFaultsChanged: () => void;
@@ -233,6 +234,7 @@ export class SimNode {
       nextWriteDelay,
       nextHttpError: this.#program.nextHttpError,
       warn: this.#observers.warn,
+      recordDump: this.#observers.recordDump,
       obstacles: this.#observers.obstacles,
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#log(line),

@@ -2,6 +2,7 @@
 // containers are searched later, once `store/` has collected them.
 
 import { recordEvent } from '../../history/events.ts';
+import { skippedPreparations } from '../../system/program.ts';
 import { unknownHostWarning } from '../../system/stubs.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';
@@ -15,7 +16,7 @@ export async function collectEvidence(run: Run): Promise<void> {
   // failure, so it does not list what it left untested.
   if (run.ending.kind !== 'cut-off') {
     const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
-    const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning)];
+    const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning), ...skippedPreparations(cluster.system, cluster.backend)];
     if (skipped.length > 0) {
       recordEvent(record, 'not-tried', skipped);
     }

@@ -184,6 +184,10 @@ function createServer(
     chooseServer: (request) => choosePostgresServer(request, { pinned: server, isDurable }),
     survives: ['pause', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
+      const digests = migrations[0]?.digests;
+      if (digests !== undefined) {
+        machine.recordDump?.(digests);
+      }
       const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
       const { simulatePostgres } = await runInRealTime(machine, () => import('./postgres/installed/simulate.ts'));
       const config = { port, content: { database, user, migrations, sql }, settings, isDurable };

@@ -1,8 +1,10 @@
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { codeCacheFolder } from '../../../src/simulator/nodejs/code-cache.ts';
 import { run, withDirectory } from '../../cli/command-line.ts';
 import { needsPostgres } from '../../support/needs.ts';
 import { type Files, write } from './migrations.fixtures.ts';
@@ -81,8 +83,31 @@ withServer(
 );
 
 withServer(
-  'keeps a command from a real database on another port',
-  async () => {
+  'refuses a replay that differs only because the dump was made again',
+  () =>
+    withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://replayed/shop"' }, async (folder) => {
+      await runService(folder, "migrations: { command: 'node migrate.cjs' }");
+      const original = realpathSync(join(folder, 'runs/latest'));
+      const { project } = JSON.parse(readFileSync(join(original, 'test.json'), 'utf8')).cluster.dumps.db;
+      const cache = codeCacheFolder()!;
+      for (const name of readdirSync(cache).filter((each) => each.startsWith('migrations-'))) {
+        rmSync(join(cache, name, `${project}.sql`), { force: true });
+      }
+
+      const paths = ['--system', join(folder, 'system.mjs'), '--runs-dir', join(folder, 'runs')];
+      const { status, stdout, stderr } = await run(['replay', original, ...paths]);
+      expect(stdout + stderr).toMatch(/other\s+data\s+in\s+db/);
+      expect(status).not.toBe(0);
+    }),
+  240_000,
+);
+
+// Without the preload in NODE_OPTIONS, Node.js connects like a tool in any other language.
+const hasNamespaces = spawnSync('unshare', ['-rnm', 'ip', 'link', 'set', 'lo', 'up']).status === 0;
+
+withServer.each(hasNamespaces ? ['node', 'NODE_OPTIONS= node'] : ['node'])(
+  'keeps a command from a real database on another port: %s',
+  async (tool) => {
     let connections = 0;
     const real = createServer((socket) => {
       connections++;
@@ -92,7 +117,7 @@ withServer(
     const { port } = real.address() as AddressInfo;
     const script = `new (require('pg').Client)({ host: '127.0.0.1', port: ${port} }).connect();`;
     await withProject({ 'migrate.cjs': script }, async (folder) => {
-      const { stderr } = await runService(folder, `migrations: { command: 'node migrate.cjs' }`);
+      const { stderr } = await runService(folder, `migrations: { command: '${tool} migrate.cjs' }`);
       real.close();
       expect(connections).toBe(0);
       expect(stderr).toContain(`127.0.0.1:${port}`);

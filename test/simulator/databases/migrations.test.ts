@@ -1,7 +1,23 @@
 import { expect, it } from 'vitest';
 import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
+import { postgres } from '../../../src/simulator/databases/postgres.ts';
+import { defineSystem } from '../../../src/system/define-system.ts';
+import { skippedPreparations } from '../../../src/system/program.ts';
 import { withDirectory } from '../../cli/command-line.ts';
 import { type Files, write } from './migrations.fixtures.ts';
+
+it('warns that a Compose project gets no migrations', () => {
+  const system = defineSystem({
+    name: 'shop',
+    port: 80,
+    image: { compose: 'shop', services: ['api', 'db', 'plain'] },
+    dependencies: { db: postgres({ migrations: './m' }), plain: postgres() },
+    clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
+  });
+  expect(skippedPreparations(system, 'docker')).toEqual([expect.stringMatching(/^db /)]);
+  expect(skippedPreparations(system, 'sim')).toEqual([]);
+  expect(skippedPreparations({ ...system, image: 'shop' }, 'docker')).toEqual([]);
+});
 
 it.each<[string, Files]>([
   [

@@ -1,5 +1,6 @@
 import { UsageError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports/clock.ts';
+import type { DumpDigests } from '../../../system/definition.ts';
 
 /** A new server's initial contents. */
 export interface InitialContent {
@@ -15,6 +16,8 @@ export interface Migration {
   /** The file or command that the SQL comes from. */
   readonly source: string;
   readonly sql: string;
+  /** Present if the SQL is a dump of a command's result. */
+  readonly digests?: DumpDigests;
 }
 
 /**
@@ -33,7 +36,7 @@ export interface MigrationCommand {
    * Variables that override the system's `environment`. The temporary server is reached through
    * `DATABASE_URL`, `PGHOST` and `PGPORT`, and through every PostgreSQL URL in a variable or a
    * `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP
-   * connections fail.
+   * connections fail. On Linux, so do those of any program (SECURITY.md).
    */
   readonly environment?: Readonly<Record<string, string>>;
 }

@@ -11,13 +11,16 @@ import {
   constants,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   realpathSync,
+  rmSync,
   statSync,
 } from 'node:fs';
-import { type AddressInfo, connect, createServer, type NetConnectOpts } from 'node:net';
-import { basename, delimiter, join, resolve } from 'node:path';
+import { type AddressInfo, connect, createServer, type NetConnectOpts, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { basename, delimiter, join, relative, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
@@ -31,6 +34,7 @@ import { ancestorFolders } from '../../../system/program.ts';
 import { codeCacheFolder } from '../../nodejs/code-cache.ts';
 import { type InitialContent, type Migration, type MigrationCommand, migrationError } from './content.ts';
 import { PostgresInstance } from './installed/instance.ts';
+import { inPrivateNetwork } from './private-network.ts';
 
 interface Job extends Required<MigrationCommand> {
   /** The name of the dependency. */
@@ -79,17 +83,23 @@ export async function dumpMigrated(
   try {
     const cached = dumpFile();
     if (existsSync(cached)) {
-      return { source: cached, sql: readFileSync(cached, 'utf8') };
+      return toMigration(cached, readFileSync(cached, 'utf8'));
     }
 
     const dump = await PostgresInstance.dump(content, image, (address) => runCommand(job, address));
     // The project is hashed again, because the command may have built it.
-    const migration = { source: dumpFile(), sql: dump.replace(unportableLine, '') };
+    const migration = toMigration(dumpFile(), dump.replace(unportableLine, ''));
     replaceFile(migration.source, [migration.sql]);
     return migration;
   } finally {
     await new Promise((released) => lock.release(released));
   }
+}
+
+/** The file of a dump is named after the hash of the project. */
+function toMigration(source: string, sql: string): Migration {
+  const data = createHash('sha256').update(sql).digest('hex');
+  return { source, sql, digests: { project: basename(source, '.sql'), data } };
 }
 
 async function awaitLock(folder: string): Promise<DirectoryLock> {
@@ -122,17 +132,17 @@ const maxHashedBytes = 10e6;
 function hashProject(cwd: string): string {
   const hasLockFile = (folder: string): boolean => lockFiles.some((name) => existsSync(join(folder, name)));
   const root = ancestorFolders(cwd).find(hasLockFile) ?? cwd;
-  return hashFolder(root, createHash('sha256')).digest('hex');
+  return hashFolder(root, root, createHash('sha256')).digest('hex');
 }
 
 /**
  * Follows symbolic links. `visited` has the real paths of the folders so far, because links may
  * form a cycle.
  */
-function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Hash {
+function hashFolder(root: string, folder: string, hash: Hash, visited = new Set<string>()): Hash {
   const realPath = realpathSync(folder);
   if (visited.has(realPath)) {
-    return hash.update(realPath);
+    return hash.update(relative(root, realPath));
   }
   visited.add(realPath);
 
@@ -150,13 +160,13 @@ function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Ha
     const stats = statSync(path);
     // The link `latest` points to a run's folder.
     if (stats.isDirectory() && !runFolderName.test(basename(realpathSync(path)))) {
-      hashFolder(path, hash, visited);
+      hashFolder(root, path, hash, visited);
     }
     if (!stats.isFile()) {
       continue;
     }
     const { size, mtimeMs } = stats;
-    hash.update(`${path} ${size}`).update(size > maxHashedBytes ? String(mtimeMs) : readFileSync(path));
+    hash.update(`${relative(root, path)} ${size}`).update(size > maxHashedBytes ? String(mtimeMs) : readFileSync(path));
   }
   return hash;
 }
@@ -176,22 +186,32 @@ function isReadable(path: string): boolean {
 /** Runs the command, and forwards a loopback port to the server meanwhile. */
 async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   let isConnected = false;
-  const proxy = createServer({ noDelay: true }, (socket) => {
+  const forward = (socket: Socket): void => {
     isConnected = true;
     pipeline(socket, connect(server), socket, () => undefined);
-  });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  };
+  const socketFolder = mkdtempSync(join(tmpdir(), 'raft-chaos-'));
+  const socketPath = join(socketFolder, 'db');
+  const unixProxy = createServer(forward).listen(socketPath);
+  const proxy = createServer({ noDelay: true }, forward).listen(0, '127.0.0.1');
+  await Promise.all([once(unixProxy, 'listening'), once(proxy, 'listening')]);
+  const { port } = proxy.address() as AddressInfo;
 
-  const env = commandEnvironment(job, (proxy.address() as AddressInfo).port);
+  const env = commandEnvironment(job, port);
   // The standard input closes when the command or this process ends. The first line then kills
   // whatever the command has left running.
   const script = `exec 3<&0 </dev/null 2>&1; (read _ <&3; kill -KILL 0) >/dev/null 2>&1 &\n${job.command}`;
-  const child = spawn('/bin/sh', ['-c', script], { cwd: job.cwd, env, detached: true, timeout: timeoutMs });
+  const [program, args] = inPrivateNetwork(script, socketPath, port);
+  const child = spawn(program, args, { cwd: job.cwd, env, detached: true, timeout: timeoutMs });
   let output = '';
   child.stdout.on('data', (text: Buffer) => {
     output = (output + text).slice(-maxOutputChars);
   });
-  const [status] = await once(child, 'close').finally(() => proxy.close());
+  const [status] = await once(child, 'close').finally(() => {
+    proxy.close();
+    unixProxy.close();
+    rmSync(socketFolder, { recursive: true });
+  });
   if (status === 0 && isConnected) {
     return;
   }

@@ -1,0 +1,37 @@
+// Keeps a migration tool in any language away from real databases. On Linux it runs in a network
+// namespace of its own, whose only way out is a Unix socket that leads to the temporary server.
+
+import { spawnSync } from 'node:child_process';
+
+/** The second line hides the Unix sockets of this machine's own PostgreSQL servers. */
+const setUp = `PATH=$PATH:/usr/sbin:/sbin ip link set lo up || exit
+[ ! -d /run/postgresql ] || mount -n -t tmpfs none /run/postgresql || exit`;
+
+/**
+ * Forwards a port and PostgreSQL's default port to a Unix socket. It replaces its standard output
+ * once it listens, which the shell waits for.
+ */
+const forwarder = `const [path, port] = process.argv.slice(1);
+const forward = (socket) => stream.pipeline(socket, net.connect(path), socket, () => {});
+for (const each of [Number(port), 5432]) net.createServer({ noDelay: true }, forward).listen(each);
+fs.closeSync(1);
+fs.openSync('/dev/null', 'w');`;
+
+/**
+ * Returns the program and arguments that run a shell script, for which the loopback `port` leads
+ * to `socketPath`. The caller must kill its process group afterwards. If this machine allows no
+ * namespaces, the script runs on the real network, so the caller must listen on `port` too.
+ */
+export function inPrivateNetwork(script: string, socketPath: string, port: number): [string, string[]] {
+  // In a user namespace, root would lose its access to the files of other users.
+  const userFlags = process.getuid?.() === 0 ? [] : ['--map-root-user'];
+  const shell = [...userFlags, '--net', '--mount', '/bin/sh', '-c'];
+  if (spawnSync('unshare', [...shell, setUp]).status !== 0) {
+    return ['/bin/sh', ['-c', script]];
+  }
+
+  const start = `${setUp}
+: "$(NODE_OPTIONS= "$1" -e "$2" "$3" ${port} 2>/dev/null &)"
+exec /bin/sh -c "$4"`;
+  return ['unshare', [...shell, start, 'sh', process.execPath, forwarder, socketPath, script]];
+}
