@@ -14,7 +14,7 @@ const main = `
   const http = require('http');
   const { NODE_NAME: name, PEER } = process.env;
   http.createServer(async (request, response) => {
-    if (request.url === '/peer') return response.end(JSON.stringify([name, request.socket.remoteAddress]));
+    if (request.url === '/peer') return response.end(JSON.stringify([name, request.socket.remoteAddress.replace('::ffff:', '')]));
     try {
       const [peer, seen] = await (await fetch('http://' + PEER + '/peer')).json();
       response.end(JSON.stringify(name + ' ' + peer + ' ' + (seen === (await require('dns').promises.lookup(name)).address)));

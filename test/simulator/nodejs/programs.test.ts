@@ -27,7 +27,7 @@ it('runs unmodified programs deterministically in virtual time', async () => {
     expect(lines).toHaveLength(4);
     expect(lines[0]).toBe('0.000 server: listens');
     expect(lines[3]).toMatch(
-      /^300\d\.\d+ client: 200 {"received":\["0\.\d+","0\.\d+","0\.\d+"\],"from":"10\.0\.0\.2"} Tue, 01 Dec 2026 00:00:03 GMT 2026-12-01T00:00:03/,
+      /^300\d\.\d+ client: 200 {"received":\["0\.\d+","0\.\d+","0\.\d+"\],"from":"::ffff:10\.0\.0\.2"} Tue, 01 Dec 2026 00:00:03 GMT 2026-12-01T00:00:03/,
     );
     expect(await runSimulated(programs, { timeMs: 3500 })).toEqual(lines);
     expect(await runSimulated(programs, { timeMs: 3500, seed: 8 })).not.toEqual(lines);

@@ -80,10 +80,10 @@ describe.skipIf(certificate === '')('simulated programs', () => {
     `;
     expect(await runPair(server, client)).toEqual([
       'client: by default UNABLE_TO_VERIFY_LEAF_SIGNATURE',
-      'client: unchecked 10.0.0.2 Tue, 01 Dec 2026 00:00:00 GMT',
-      'client: trusted 10.0.0.2 Tue, 01 Dec 2026 00:00:00 GMT',
+      'client: unchecked ::ffff:10.0.0.2 Tue, 01 Dec 2026 00:00:00 GMT',
+      'client: trusted ::ffff:10.0.0.2 Tue, 01 Dec 2026 00:00:00 GMT',
       'client: other name ERR_TLS_CERT_ALTNAME_INVALID',
-      'client: fetch 10.0.0.2',
+      'client: fetch ::ffff:10.0.0.2',
       'server: closed',
     ]);
   });
@@ -157,7 +157,7 @@ describe.skipIf(certificate === '')('simulated programs', () => {
     expect(await runPair(serving, client)).toEqual([
       'client: connected to 10.0.0.1',
       'client: Tue, 01 Dec 2026 00:00:00 GMT',
-      'client: 10.0.0.2/one',
+      'client: ::ffff:10.0.0.2/one',
       'client: trailer',
       'client: no answer',
       'client: ping true',

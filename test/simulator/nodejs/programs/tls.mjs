@@ -19,6 +19,8 @@ async function visit(server, options = {}, use = (client) => client.resume()) {
   const client = observe('client', tls.connect({ ...trust, port: await listen(server), ...options }));
   await Promise.all([closed(client), use(client)]);
   await closed(server.close());
+  // A server closes before its last TLS socket does.
+  await wait(20);
 }
 
 export async function negotiates() {
