@@ -103,6 +103,7 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   'negative-balance': ['read had a negative balance', 'reads had a negative balance'],
   diverged: ['divergence of replicas', 'divergences of replicas'],
   'final-check': ['final check failed', 'final checks failed'],
+  hang: ['request or job never ended', 'requests or jobs never ended'],
   'wrong-total': ['read had a wrong total', 'reads had a wrong total'],
   'wrong-balance': ['read had wrong balances', 'reads had wrong balances'],
   'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],

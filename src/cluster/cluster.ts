@@ -506,6 +506,12 @@ export interface Cluster {
   output?(node: string): string;
   /** Returns a node's trace. Absent if it is only available through `collect`. */
   trace?(node: string): string;
+  /** Makes the programs add to their traces what they still wait for. Only in simulations. */
+  endTraces?(): void;
+  /** The clients' requests and the cron jobs that a service has not finished. Only in simulations. */
+  pendingWork?(): readonly PendingWork[];
+  /** Describes a half-open connection that may block a node. Only in simulations. */
+  findHalfOpenConnection?(node: string): string | undefined;
   /** A number that rises whenever a node's process starts, for whatever reason. */
   startCount(node: string): number;
 
@@ -537,4 +543,14 @@ export interface Cluster {
 export function keyPrefixOf(cluster: Cluster): string {
   const hasOldData = cluster.backend === 'docker' && existingNodesOf(cluster.system) !== null;
   return hasOldData ? `${cluster.plan.id.slice(0, 8)}-` : '';
+}
+
+/** A request that a node is handling, or one execution of a cron job. */
+export interface PendingWork {
+  readonly node: string;
+  /** Such as `POST /orders`. Undefined for a cron job. */
+  readonly request?: string;
+  /** The time of its start, on the cluster's clock. */
+  readonly startNs: number;
+  isPending(): boolean;
 }

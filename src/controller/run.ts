@@ -10,6 +10,7 @@ import { applyLoadAndFaults } from './phases/load.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
+import { awaitPendingWork } from './phases/hangs.ts';
 /**
  * Executes a run, from cluster startup through the final reads. The caller is responsible for
  * stopping the cluster and checking the history. Rejects if the cluster cannot be started or a
@@ -35,7 +36,10 @@ export async function executeRun(context: RunContext): Promise<void> {
     if (run.ending.kind !== 'cut-off') {
       const recoveredNodes = await recover(run);
       const isComplete = await readFinalState(run, recoveredNodes);
-      if (isComplete) {
+      // An incomplete run has failed already, and a restart would end what hangs.
+      const work = isComplete ? (run.cluster.pendingWork?.() ?? []) : [];
+      const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));
+      if (isComplete && hasEnded) {
         await restartAndReadAgain(run);
       }
     }

@@ -15,12 +15,16 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
-import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
+import { backgroundTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
+import { hangTimeoutMsOf } from './phases/hangs.ts';
+
+/** A request of these workloads may wait for what another client does. */
+const blockingWorkloads = ['lock', 'lock-set', 'queue', 'log', 'watch'];
 
 /** Creates the simulated cluster for a run. */
 export function createSimulation(
@@ -31,8 +35,8 @@ export function createSimulation(
   const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
 
   // A generous limit on virtual time, which only ends a run that would never finish.
-  const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
-  const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
+  const convergenceMs = maxConvergenceTimeouts * backgroundTimeoutMsOf(options);
+  const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + 2 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
 
   return new SimCluster({
     runId: 'simulation',
@@ -44,6 +48,7 @@ export function createSimulation(
     watched,
     timeoutMs,
     opTimeoutMs: options.opTimeoutMs[0],
+    mayBlock: blockingWorkloads.includes(options.workload.name),
     linkLatency: uniform(link),
     syncLatency: uniform(sync),
     readLatency: uniform(read),

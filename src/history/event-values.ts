@@ -245,3 +245,13 @@ export const nodeTraces = v.object({
   problems: v.optional(strings),
 });
 export type CheckedTraces = ValueOf<typeof nodeTraces>;
+
+export const hang = v.object({
+  node: v.string(),
+  /** Such as `POST /orders`. Absent for a cron job. */
+  request: v.optional(v.string()),
+  /** How long before the event the work began. */
+  ageNs: v.number(),
+  /** A half-open connection that may be the reason, such as `its connection to db:5432`. */
+  halfOpen: v.optional(v.string()),
+});

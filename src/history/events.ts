@@ -53,6 +53,8 @@ const eventSchemas = {
   replicas: values.replicasAtRest,
   /** Spans the system's `finalChecks`. */
   'final-checks': v.array(values.finalCheckOutcome),
+  /** Requests or cron jobs did not end, in a long wait after the final reads. */
+  hangs: v.object({ waitedMs: v.number(), hangs: v.array(values.hang) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
   'final-restart': v.array(v.string()),
   /** Some reads after the final restart never succeeded. */

@@ -184,7 +184,7 @@ export interface SystemDefinition<Options extends string = string> {
    * whose functions run on that machine, in virtual time. Users do not write this function; the
    * harness adds it to their definitions.
    */
-  readonly simulateClients?: (machine: SimulatedMachine, clock: Clock) => Promise<SimulatedClients>;
+  readonly simulateClients?: (machine: SimulatedMachine, clock: Clock, staysConnected: () => boolean) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
   readonly tuning?: SystemTuning;
 
@@ -214,7 +214,7 @@ export interface SystemDefinition<Options extends string = string> {
    * How long final reads that miss data are retried while the replicas make no progress, in
    * milliseconds. Defaults to 120,000, or to 30,000 if the system is linearizable, but at least to
    * the recovery timeout. Final checks always get the longer default, and commit indexes the
-   * shorter.
+   * shorter. In a simulation of a system with dependencies, the longer default is 20 minutes.
    */
   readonly convergenceMs?: number;
 
@@ -671,6 +671,11 @@ export interface SimulatedMachine {
   /** @hidden */
   readonly obstacles: Obstacles;
   /**
+   * Reports an HTTP request from the host `peer`, such as `GET /a`, so that a hang can be found.
+   * @hidden
+   */
+  readonly watchRequest?: (peer: string, text: string, isPending: () => boolean) => void;
+  /**
    * Returns a value that outlasts the node's restarts, such as a handle to something on the real
    * machine. The node's first call creates it with `create`, and `dispose` is called when the run
    * ends.
@@ -689,6 +694,8 @@ export interface SimulatedMachine {
      */
     readonly log?: (line: string, source: string | undefined) => void;
     readonly exit?: (error: Error, origin: CrashOrigin | undefined) => void;
+    /** Sets a function that appends the last lines, if the process lives until the run ends. */
+    readonly onRunEnd?: (listener: () => void) => void;
   } | null;
   /**
    * The object through which the node's program reports to the system's observer. It is the value

@@ -35,7 +35,10 @@ export interface Stall {
 }
 
 /** The reason for a stall: a sentence without a full stop, and the nodes that it is about. */
-export type StallCause = Pick<ExplanationStep, 'nodes' | 'text'>;
+export interface StallCause extends Pick<ExplanationStep, 'nodes' | 'text'> {
+  /** Whether crashes and the clients' errors would add nothing. */
+  readonly isConclusive?: boolean;
+}
 
 /**
  * One step of an explanation: an event on a node, or a message between two nodes. Times are in

@@ -18,8 +18,9 @@ type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
  * connection was established, so the request was not sent. Later connection failures are reported
  * as `connection-lost`. `module` is `node:http` or its simulated replacement. It is typed as
  * `object` so that users of this package do not need the Node.js type definitions.
+ * `staysConnected` decides whether a call that has timed out leaves its connection open.
  */
-export function httpRequestClient(clock: Clock, module: object = http): RequestClient {
+export function httpRequestClient(clock: Clock, module: object = http, staysConnected = () => false): RequestClient {
   const { Agent, request: send } = module as HttpClient;
   const agent = new Agent({ keepAlive: true, noDelay: true });
   const pendingAborts = new Set<() => void>();
@@ -31,7 +32,7 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
         setImmediate(done, failure(new ChaosError('connection-refused', 'the client is closed')));
         return;
       }
-      const abort = startCall({ clock, agent, send }, { address, request, timeoutMs }, (outcome) => {
+      const abort = startCall({ clock, agent, send, staysConnected }, { address, request, timeoutMs }, (outcome) => {
         pendingAborts.delete(abort);
         done(outcome);
       });
@@ -52,6 +53,7 @@ interface Transport {
   readonly clock: Clock;
   readonly agent: Agent;
   readonly send: HttpClient['request'];
+  readonly staysConnected: () => boolean;
 }
 
 interface Call {
@@ -65,7 +67,7 @@ interface Call {
  * function that aborts the call with an error.
  */
 function startCall(
-  { clock, agent, send }: Transport,
+  { clock, agent, send, staysConnected }: Transport,
   { address, request, timeoutMs }: Call,
   done: Callback<ApiResponse>,
 ): () => void {
@@ -108,7 +110,8 @@ function startCall(
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
       if (!settled) {
-        abort('timeout', `timed out after ${timeoutMs} ms`);
+        const giveUp = hasConnected() && staysConnected() ? fail : abort;
+        giveUp('timeout', `timed out after ${timeoutMs} ms`);
       }
     }),
   );

@@ -5,15 +5,26 @@ import { builtFolder } from '../real/package-folder.ts';
  * `/srv/shop/server.js:12:3`. Built-in functions have none.
  */
 export function callStack(callee: (...args: never[]) => unknown, maxFrames: number): readonly string[] {
-  // Programs and test runners may have changed `Error.stackTraceLimit` and
-  // `Error.prepareStackTrace`, so override both temporarily.
+  return parseStack(lazyStack(callee, maxFrames)());
+}
+
+/**
+ * Captures the call stack, and returns a function that formats it. Formatting is the slow part, so
+ * this suits stacks of which few are ever read.
+ */
+export function lazyStack(callee: (...args: never[]) => unknown, maxFrames: number): () => string {
+  const holder = { stack: '' };
+  withPlainStacks(maxFrames, () => Error.captureStackTrace(holder, callee));
+  return () => withPlainStacks(maxFrames, () => holder.stack);
+}
+
+/** Programs and test runners may have changed the settings of `Error`, so override them briefly. */
+function withPlainStacks<Value>(maxFrames: number, call: () => Value): Value {
   const { stackTraceLimit, prepareStackTrace } = Error;
   Object.assign(Error, { stackTraceLimit: maxFrames, prepareStackTrace: undefined });
-  const holder = { stack: '' };
-  Error.captureStackTrace(holder, callee);
-  const { stack } = holder;
+  const value = call();
   Object.assign(Error, { stackTraceLimit, prepareStackTrace });
-  return parseStack(stack);
+  return value;
 }
 
 /** The locations in a stack trace, innermost first. */

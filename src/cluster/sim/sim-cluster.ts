@@ -46,6 +46,7 @@ import {
   type NodeObservation,
   type PartitionFaults,
   type PauseMethod,
+  type PendingWork,
   type PowerFaults,
   type StubFaults,
   terminationGraceMs,
@@ -58,9 +59,9 @@ import { createDiskFaults } from './disk-faults.ts';
 import { LateWrites } from './late-writes.ts';
 import { LinkFaults } from './link-faults.ts';
 import { createMaintenance } from './maintenance.ts';
-import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
+import { clientHost, type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
+import { createDisconnectPolicy, findHalfOpenConnection, isReplicated } from './hangs.ts';
 
-const clientHost = 'clients';
 /**
  * The simulated host from which the harness sends status requests. It is separate from the clients'
  * host, so that these requests do not change the random latencies that clients get.
@@ -108,6 +109,8 @@ export interface SimOptions extends ClusterOptions {
    * The clients' shortest operation timeout, which limits late writes. By default there is none.
    */
   readonly opTimeoutMs?: number;
+  /** Whether a request may rightly wait for ever, as for a lock that is never released. */
+  readonly mayBlock?: boolean;
   /** The cluster's random number generator. Derived from the seed by default. */
   readonly random?: ReseedableRandom;
 }
@@ -395,6 +398,27 @@ export class SimCluster implements Cluster {
     return this.#node(node).wholeTrace();
   }
 
+  endTraces(): void {
+    for (const node of this.#nodes.values()) {
+      node.endTrace?.();
+    }
+  }
+
+  pendingWork(): readonly PendingWork[] {
+    return [...this.#nodes.values()]
+      .flatMap((node) => node.pendingWork)
+      .filter(({ node, request }) => request === undefined || (this.#options.nodes.includes(node) && this.#mustRespond()));
+  }
+
+  #mustRespond(): boolean {
+    const { mayBlock, nodes } = this.#options;
+    return !mayBlock && !isReplicated(this.system, nodes, this.#world.network);
+  }
+
+  findHalfOpenConnection(node: string): string | undefined {
+    return findHalfOpenConnection(this.#world.network, node, this.nodes.slice(this.#options.nodes.length));
+  }
+
   startCount(node: string): number {
     return this.#node(node).startCount;
   }
@@ -564,7 +588,8 @@ export class SimCluster implements Cluster {
       },
     };
 
-    const { system, http } = await simulateClients(machine, this.clock);
+    const staysConnected = createDisconnectPolicy(() => this.#mustRespond());
+    const { system, http } = await simulateClients(machine, this.clock, staysConnected);
     this.system = system;
     if (http !== null) {
       this.#client = http;

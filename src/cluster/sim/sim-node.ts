@@ -14,13 +14,14 @@ import type { HostPorts, MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterInfo, Dependency, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
-import type { NodeCrash, NodeObservation } from '../cluster.ts';
+import type { NodeCrash, NodeObservation, PendingWork } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { NodeEvents } from './breakpoints.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
 
+export const clientHost = 'clients';
 const traceFile = '/data/trace.jsonl';
 
 /** A simulated node's program and its parameters. */
@@ -91,6 +92,9 @@ export class SimNode {
   readonly impairments = new Set<string>();
   readonly flippedBits = new Set<FlippedBit>();
   readonly onFaultsChanged: () => void;
+  /** Appends the last lines of the current process to the trace. */
+  endTrace: (() => void) | null = null;
+  #work: PendingWork[] = [];
   #clockRate = 1;
   #startNs = 0;
   /** The size of the program's own trace file when its process started. */
@@ -134,6 +138,17 @@ export class SimNode {
    */
   get isFaulty(): boolean {
     return this.state !== 'running' || this.#isTerminating || this.#hasDiskFault || this.#clockRate !== 1;
+  }
+
+  get pendingWork(): PendingWork[] {
+    return this.#work.filter((work) => work.isPending());
+  }
+
+  /** Work also ends with the process that does it. */
+  #watch(work: Pick<PendingWork, 'request' | 'isPending'>): void {
+    const { name, startCount } = this;
+    const isPending = () => this.startCount === startCount && this.state !== 'dead' && work.isPending();
+    this.#work = [...this.pendingWork, { ...work, node: name, startNs: this.#program.clock.nowNs(), isPending }];
   }
 
   get #isTerminating(): boolean {
@@ -187,6 +202,9 @@ export class SimNode {
     this.#flippedAtStart = [...this.flippedBits];
     this.onFaultsChanged();
     this.#observers.onStep?.('start');
+    if (this.#program.system.intervalMs !== undefined) {
+      this.#watch({ isPending: () => !this.isIdle });
+    }
 
     const machine = this.#createMachine(ports);
     try {
@@ -218,6 +236,9 @@ export class SimNode {
         this.trace += lines;
       }
     };
+    const onRunEnd = (listener: () => void): void => {
+      this.endTrace = listener;
+    };
 
     return {
       node,
@@ -236,9 +257,14 @@ export class SimNode {
       warn: this.#observers.warn,
       recordDump: this.#observers.recordDump,
       obstacles: this.#observers.obstacles,
+      watchRequest: (peer, request, isPending) => {
+        if (peer === clientHost) {
+          this.#watch({ request, isPending });
+        }
+      },
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#log(line),
-      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#log.bind(this), exit: exitIfCurrent },
+      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#log.bind(this), exit: exitIfCurrent, onRunEnd },
       nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
       exit: (error) => exitIfCurrent(error),
       onTerminate: (handler) => {
@@ -310,6 +336,7 @@ export class SimNode {
   #markDead(reason: string): void {
     this.state = 'dead';
     this.exitReason = reason;
+    this.endTrace = null;
     this.onFaultsChanged();
     for (const listener of this.#exitListeners.splice(0)) {
       listener();

@@ -42,6 +42,7 @@ import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
 import type { ResourceLimits } from './search-limits.ts';
 import { rejectUnusedLimits, workloadCheckers } from './workload-checkers.ts';
+import { checkHangs, halfOpenWarnings } from '../../checker/health/hangs.ts';
 
 /** The user's workload, if the run had one, and the limits for a checker's search. */
 interface CheckRunOptions extends Pick<Definitions, 'workload'>, ResourceLimits {
@@ -145,10 +146,14 @@ function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine:
 function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const logs = lastEvent(history, 'node-logs');
   const driverErrors = checkDriverErrors(history);
+  const hangs = checkHangs(history);
 
   const checkers: Record<string, Checker> = {};
   if (hasFinalChecks(spec)) {
     checkers['finalChecks'] = aroundFinalRestart(checkFinalChecks, false);
+  }
+  if (hangs !== null) {
+    checkers['hangs'] = () => hangs;
   }
   if (logs !== undefined) {
     checkers['logs'] = () => checkLogMatches(logs.value);
@@ -186,6 +191,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...uncheckedRules(history),
     ...restartWarnings(history),
     ...damageWarnings(history),
+    ...halfOpenWarnings(history),
     ...joinWarnings(history),
     ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
     ...coverage,

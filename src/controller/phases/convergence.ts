@@ -24,12 +24,18 @@ function isLinearizable({ system }: RunSpec): boolean {
   return system.guarantee === 'linearizable';
 }
 
+const shortWaitMs = 120_000;
+/** Job systems commonly retry a dead worker's job after 15 minutes, at their next sweep. */
+export const longWaitMs = 20 * 60_000;
+
 /**
  * How long to wait for background work. The default exceeds common cache lifetimes, and a worker
- * may back off for as long as a node may.
+ * may back off for as long as a node may. Virtual time is cheap enough to wait for the jobs in a
+ * database too.
  */
-export function backgroundTimeoutMsOf({ system, recoveryTimeoutMs }: RunSpec): number {
-  return system.convergenceMs ?? Math.max(120_000, recoveryTimeoutMs);
+export function backgroundTimeoutMsOf({ backend, system, recoveryTimeoutMs }: RunSpec): number {
+  const defaultMs = backend === 'sim' && system.dependencies.length > 0 ? longWaitMs : shortWaitMs;
+  return system.convergenceMs ?? Math.max(defaultMs, recoveryTimeoutMs);
 }
 
 /** How long to wait for a replica of a log, which has no cache to expire. */
@@ -45,8 +51,11 @@ export function convergenceTimeoutMsOf(options: RunSpec): number {
   return isLinearizable(options) ? replicationTimeoutMsOf(options) : backgroundTimeoutMsOf(options);
 }
 
-/** The longest pause between two rounds of final reads. */
-const maxPauseMs = 5000;
+/** The longest pause between two attempts. It grows in long waits, so that hours take few. */
+export function maxPauseMsAfter(waitedMs: number): number {
+  return waitedMs > 2 * shortWaitMs ? Math.ceil(waitedMs / 10) : 5000;
+}
+
 const statusTimeoutMs = 2000;
 
 /**
@@ -237,7 +246,7 @@ async function repeatWhileBehind(
     // Sleep for a quarter of the time waited so far. This keeps the history small and the measured
     // convergence time accurate.
     const waitedMs = (clock.nowNs() - startNs) / 1e6;
-    await sleep(clock, Math.min(maxPauseMs, Math.max(1, Math.ceil(waitedMs / 4))));
+    await sleep(clock, Math.min(maxPauseMsAfter(waitedMs), Math.max(1, Math.ceil(waitedMs / 4))));
   }
 }
 

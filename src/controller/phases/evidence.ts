@@ -29,6 +29,7 @@ export async function collectEvidence(run: Run): Promise<void> {
   }
 
   recordFailingLogLines(run);
+  cluster.endTraces?.();
 
   // A swarm stores no files, so simulated traces are checked in memory.
   const { observer } = cluster.system;

@@ -9,11 +9,11 @@ import { beginEvent, endEvent } from '../../history/events.ts';
 import type { FinalCheck } from '../../system/definition.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { Run } from '../run-state.ts';
-import { backgroundTimeoutMsOf } from './convergence.ts';
+import { backgroundTimeoutMsOf, maxPauseMsAfter } from './convergence.ts';
 
 const maxQuotedViolations = 3;
 const maxQuoteLength = 200;
-const retryDelayMs = { min: 250, max: 5000 };
+const firstDelayMs = 250;
 
 /**
  * Repeats each of the system's final checks until it holds or background work has had its time, and
@@ -28,7 +28,8 @@ export async function runFinalChecks(run: Run): Promise<void> {
 }
 
 async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: Deadline): Promise<FinalCheckOutcome> {
-  let delayMs = retryDelayMs.min;
+  let delayMs = firstDelayMs;
+  let waitedMs = 0;
   while (!run.interrupt.requested) {
     // Only an attempt that begins after the deadline proves that the system missed it.
     const isLast = deadline.isExpired();
@@ -38,7 +39,8 @@ async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: 
     }
 
     await sleep(run.cluster.clock, delayMs);
-    delayMs = Math.min(retryDelayMs.max, 2 * delayMs);
+    waitedMs += delayMs;
+    delayMs = Math.min(maxPauseMsAfter(waitedMs), 2 * delayMs);
   }
   return { name, violations: null, detail: 'the run was stopped' };
 }

@@ -20,8 +20,8 @@ export function stallStep(
   traced: StallCause | null,
 ): ExplanationStep | null {
   const past = history.filter(({ time = 0 }) => time <= stall.untilNs);
-  const crash = describeLastCrash(stall, past);
-  const causes = crash === null ? [traced ?? describeStatuses(stall, past), describeErrors(stall, past)] : [crash];
+  const direct = traced?.isConclusive ? traced : describeLastCrash(stall, past);
+  const causes = direct === null ? [traced ?? describeStatuses(stall, past), describeErrors(stall, past)] : [direct];
   const known = causes.filter((cause) => cause !== null);
   if (known[0] === undefined) {
     return null;

@@ -22,6 +22,9 @@ export function stallOf(
     const window = healthyWindows(history, 0).findLast(({ beginNs }) => beginNs <= fromNs);
     return { fromNs, untilNs: Number(details?.['endNs']), lagging: [], faulted: [...(window?.hit ?? [])] };
   }
+  if (kind === 'hang') {
+    return { fromNs: Number(details?.['startNs']), untilNs, lagging: [], faulted: [] };
+  }
   const isAfterFaults = ['no-recovery', 'not-converged', 'not-resumed'].includes(kind);
   return isAfterFaults ? stallAfterFaults(history, untilNs, kind === 'not-converged' ? nodes : []) : undefined;
 }

@@ -3,6 +3,7 @@ import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import { redisCall } from '../tracing/redis-traffic.ts';
 import { sourceLocation } from './source-maps.ts';
+import type { MessageOrigin } from '../tracing/traffic.ts';
 
 /** Enough frames to get from a socket through a driver and a query builder to the user's code. */
 const maxFrames = 40;
@@ -23,11 +24,13 @@ export class CallSites {
   /**
    * The sources of the calls that have not been sent yet, by their text and then their identity.
    */
-  readonly #unsent = new Map<string, Map<object, string | undefined>>();
+  readonly #unsent = new Map<string, Map<object, MessageOrigin>>();
   /** The source of each call, for drivers that send a call again after reconnecting. */
-  readonly #sources = new WeakMap<object, string | undefined>();
+  readonly #sources = new WeakMap<object, MessageOrigin>();
+  readonly #currentClient: () => string | undefined;
 
-  constructor(project: string) {
+  constructor(project: string, currentClient: () => string | undefined) {
+    this.#currentClient = currentClient;
     this.#project = project;
   }
 
@@ -53,37 +56,38 @@ export class CallSites {
       return;
     }
     if (!this.#sources.has(identity)) {
-      this.#sources.set(identity, this.source(frames));
+      this.#sources.set(identity, { source: this.source(frames), client: this.#currentClient() });
     }
-    getOrCreate(this.#unsent, text, () => new Map()).set(identity, this.#sources.get(identity));
+    getOrCreate(this.#unsent, text, () => new Map()).set(identity, this.#sources.get(identity)!);
   }
 
   /**
-   * The source of a message that is being written to a socket. `text` identifies its call, if it is
+   * The origin of a message that is being written to a socket. `text` identifies its call, if it is
    * a request in a known protocol.
    */
-  sourceOfMessage(text = ''): string | undefined {
+  originOfMessage(text = ''): MessageOrigin {
+    const client = this.#currentClient();
     const calls = this.#unsent.get(text);
     if (calls === undefined) {
       // Nothing was announced. Trust the stack only if the user's code writes to the socket itself.
       const frames = currentFrames();
-      return this.#packagesCalled(frames).length === 0 ? this.source(frames) : undefined;
+      return this.#packagesCalled(frames).length === 0 ? { source: this.source(frames), client } : {};
     }
 
     // Equal calls from different lines cannot be told apart, so none of them has a source.
-    if (new Set(calls.values()).size > 1) {
-      for (const identity of calls.keys()) {
-        calls.set(identity, undefined);
+    if (new Set([...calls.values()].map(({ source }) => source)).size > 1) {
+      for (const [identity, origin] of calls) {
+        calls.set(identity, { client: origin.client });
       }
     }
 
-    // Calls are sent in the order in which they were made.
-    const [identity, source] = calls.entries().next().value!;
+    // Calls are sent in the order in which they were made, unless one waits for a new connection.
+    const [identity, origin] = [...calls].find(([, call]) => call.client === client) ?? calls.entries().next().value!;
     calls.delete(identity);
     if (calls.size === 0) {
       this.#unsent.delete(text);
     }
-    return source;
+    return origin;
   }
 
   /**

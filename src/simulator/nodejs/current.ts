@@ -82,6 +82,10 @@ export function enterProcess(process: CurrentProcess, event: () => void): () => 
   return leaveProcess;
 }
 
+export function isCurrentProcess(process: object): boolean {
+  return current === process;
+}
+
 /** The record of what the running program was refused. Undefined while the harness is running. */
 export function currentRefusals(): CurrentProcess['refusals'] | undefined {
   return current?.refusals;

@@ -13,6 +13,7 @@ import { parseNodeOptions } from './node-options.ts';
 import { createSubstitutes } from './packages/substitutes.ts';
 import { createProcessObject, type ProgramStart } from './process-object.ts';
 import { type ProgramMachine, SimProcess } from './sim-process.ts';
+import { watchPools } from './pools.ts';
 
 /** The path to undici, the package that Node uses to implement `fetch`. */
 const undiciFile = createRequire(import.meta.url).resolve('undici');
@@ -77,7 +78,10 @@ export class Program {
       builtin,
       builtinChanges: simProcess.builtinChanges,
       reached: machine.onRareState ?? null,
-      onLoad: (loaded, exports) => announceDriverCalls(loaded, exports, simProcess.callSites),
+      onLoad: (loaded, exports) => {
+        announceDriverCalls(loaded, exports, simProcess.callSites);
+        watchPools(loaded, exports, simProcess.waits?.loans);
+      },
       substitute: createSubstitutes(
         simProcess,
         { require: (id) => requireFrom(file)(id), import: (id) => modules.import(id, file) },

@@ -17,6 +17,7 @@ import { restoreTimeZone } from './locale.ts';
 import { HostAddresses } from './modules/host-addresses.ts';
 import { Refusals } from './refusals.ts';
 import { sourceLocation } from './source-maps.ts';
+import { Waits } from './waits.ts';
 
 /** How long a thread pool task takes, in milliseconds of virtual time. */
 const threadPoolTaskMs = 0.05;
@@ -57,7 +58,7 @@ const realSetImmediate = globalThis.setImmediate;
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine
   extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
-    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles'>> {
+    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest'>> {
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
@@ -95,6 +96,7 @@ export class SimProcess {
   cwd: string;
   /** Null unless the run is traced. */
   readonly callSites: CallSites | null;
+  readonly waits: Waits | null;
   readonly refusals: Refusals;
   readonly #project: string;
   /** The open connections, including TLS connections. */
@@ -141,7 +143,8 @@ export class SimProcess {
     this.machine = machine;
     this.cwd = project;
     this.#project = project;
-    this.callSites = machine.trace ? new CallSites(project) : null;
+    this.callSites = machine.trace ? new CallSites(project, () => this.waits?.client) : null;
+    this.waits = machine.trace && this.callSites && exitsWhenIdle ? new Waits(this, this.callSites, machine.trace) : null;
     this.refusals = new Refusals(this, project, { isRestart: start > 1 });
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);

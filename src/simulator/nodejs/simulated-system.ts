@@ -47,7 +47,7 @@ export function simulatedSystem(definition: SystemDefinition, module: SystemModu
   return {
     ...definition,
     simulate: (machine) => start(definition, module, machine),
-    simulateClients: (machine, clock) => startClients(definition, module, machine, clock),
+    simulateClients: (...args) => startClients(definition, module, ...args),
     ...mapDependencies(definition, (dependency, name) => ({
       ...dependency,
       simulate: dependencyStarter(definition, module, name),
@@ -194,11 +194,12 @@ async function startClients(
   module: SystemModule | null,
   machine: SimulatedMachine,
   clock: Clock,
+  staysConnected: () => boolean,
 ): Promise<SimulatedClients> {
   const { program, loadedSystem } = await loadSystemModule(machine, definition, module);
   return {
     system: { ...definition, ...bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)) },
-    http: definition.program === undefined ? null : createHttpClient(program, clock),
+    http: definition.program === undefined ? null : createHttpClient(program, clock, staysConnected),
   };
 }
 
@@ -270,8 +271,8 @@ function bindMethods<Methods extends object>(methods: Methods, run: RunInProcess
 }
 
 /** Sends HTTP requests from a simulated process. */
-function createHttpClient(program: Program, clock: Clock): RequestClient {
-  const client = httpRequestClient(clock, program.builtin('http') as object);
+function createHttpClient(program: Program, clock: Clock, staysConnected: () => boolean): RequestClient {
+  const client = httpRequestClient(clock, program.builtin('http') as object, staysConnected);
   return {
     call: (address, request, timeoutMs, done) => {
       const onResponse: typeof done = (outcome) => clock.soon(() => done(outcome));

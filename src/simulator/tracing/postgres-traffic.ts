@@ -145,7 +145,10 @@ export class PostgresDecoder {
   }
 
   #emit(text: string): void {
-    this.#onMessage(redact(text).replaceAll(/\s+/g, ' ').trim().slice(0, maxSummaryChars), this.#call);
+    const line = redact(text).replaceAll(/\s+/g, ' ').trim();
+    // An ORM lists every column, which would leave no room for the table and the condition.
+    const short = line.length > maxSummaryChars ? line.replace(/^(select) [^()]{40,}? (from) /i, '$1 ... $2 ') : line;
+    this.#onMessage(short.slice(0, maxSummaryChars), this.#call);
     this.#call = undefined;
   }
 }

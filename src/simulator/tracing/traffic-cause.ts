@@ -15,6 +15,8 @@ export interface Transmission {
   response: Transmission | null;
   /** Whether the message mentions what the anomaly is about, or responds to one that does. */
   readonly isRelevant: boolean;
+  /** The request that the sender was handling, if that is known. */
+  readonly parent: Transmission | undefined;
 }
 
 /** The request that caused an anomaly, and a clause that says why. */

@@ -3,17 +3,18 @@
 // Events arrive in the order of time. Each `sent` is paired with its `received`, and each request
 // with its response, into a `Transmission`. A message is relevant if it mentions the subject of the
 // anomaly: its element, or else the keys of its operations. At the end, traffic-cause.ts and
-// sql-races.ts look for the request to blame.
+// races.ts look for the request to blame, and stall-explainer.ts for the reason of a stall.
 
 import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord, tryParseJson } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
+import { type AnomalyFocus, type ExplanationStep, isRead, type StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
-import { findSqlRace } from './sql-races.ts';
-import type { TracedMessage } from './traffic.ts';
+import { findRace, isStatement } from './races.ts';
+import { StallExplainer, type TracedWaits } from './stall-explainer.ts';
+import { maxSummaryChars, type TracedMessage } from './traffic.ts';
 import { findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
 
 /**
@@ -37,8 +38,6 @@ const causeFinders = new Map([
 /** The summary of data in an unknown protocol, which is neither a request nor a response. */
 const unknownData = /^\d+ bytes$/;
 
-const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|rollback)\b/i;
-
 /** How many of the last statements before an anomaly are searched for a race. */
 const maxStatements = 1000;
 
@@ -52,6 +51,9 @@ class TrafficExplainer implements TraceExplainer {
   readonly #isRelevant: (text: string) => boolean;
   readonly #findCause: typeof findLossCause | undefined;
   readonly #files: FileCallExplainer;
+  readonly #stalls: StallExplainer | undefined;
+  /** The latest request that each node has received from each endpoint. */
+  readonly #latestRequests = new Map<string, Transmission>();
   /**
    * The messages that have not arrived, and the requests that have no response, by the two
    * endpoints of their connection.
@@ -63,7 +65,7 @@ class TrafficExplainer implements TraceExplainer {
    * which one did.
    */
   readonly #suspects: Transmission[] = [];
-  /** The last SQL statements before the end of the anomaly. */
+  /** The last SQL statements and Redis commands before the end of the anomaly. */
   readonly #statements: Transmission[] = [];
   /** The clients' requests that arrived during an operation of the anomaly. */
   readonly #clientRequests: Transmission[] = [];
@@ -82,14 +84,17 @@ class TrafficExplainer implements TraceExplainer {
     this.#focus = focus;
     this.#nodes = nodes;
     this.#onStep = onStep;
+    this.#stalls = focus.stall && new StallExplainer(focus, (node, client) => this.#latestRequests.get(`${node} ${client}`));
     // A node that crashes, especially at startup, has often read a corrupt file.
     const crashedNodes = anomaly.kind === 'node-crash' ? anomaly.nodes : undefined;
     this.#files = new FileCallExplainer(this.#isRelevant, crashedNodes ?? []);
   }
 
   addEvent(timeNs: number, event: TracedEvent): void {
-    const message = event as TracedMessage | TracedFileCall;
-    if (message.what === 'file') {
+    const message = event as TracedMessage | TracedFileCall | TracedWaits;
+    if (message.what === 'waits') {
+      this.#stalls?.addWaits(message);
+    } else if (message.what === 'file') {
       this.#addFileCall(timeNs, message);
     } else if (message.what === 'sent') {
       this.#send(timeNs, message);
@@ -126,6 +131,10 @@ class TrafficExplainer implements TraceExplainer {
     return ', before the trace shows it sending that value to another node or writing a file';
   }
 
+  describeStall(): StallCause | null {
+    return this.#stalls?.describe() ?? null;
+  }
+
   addPowerLoss(node: string): void {
     this.#files.addPowerLoss(node);
   }
@@ -137,10 +146,14 @@ class TrafficExplainer implements TraceExplainer {
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
     }
 
-    if (cause || this.#focus.anomaly.kind === '') {
+    if (cause || this.#focus.stall || this.#focus.anomaly.kind === '') {
       return;
     }
-    const race = findSqlRace(this.#statements);
+    const { operations } = this.#focus;
+    const cited = this.#clientRequests.filter((request) =>
+      operations.some((pair) => pair.invocation.node === request.receiver && succeededDuring(pair, request)),
+    );
+    const race = findRace(this.#statements, cited);
     if (race === null) {
       return;
     }
@@ -178,11 +191,14 @@ class TrafficExplainer implements TraceExplainer {
       return;
     }
     getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
+    if (!isResponse(text) && !unknownData.test(text)) {
+      this.#stalls?.addCall(sent);
+    }
     if (timeNs > this.#focus.untilNs) {
       return;
     }
 
-    if (sqlStatement.test(text)) {
+    if (isStatement(text)) {
       this.#statements.push(sent);
       if (this.#statements.length > maxStatements) {
         this.#statements.shift();
@@ -194,8 +210,9 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   #noteRequestDuringAnomaly(sent: Transmission): void {
-    // Data that cannot be decoded may contain the subject.
-    if (unknownData.test(sent.message.text)) {
+    // Data that cannot be decoded, or that the trace has shortened, may contain the subject.
+    const { text } = sent.message;
+    if (unknownData.test(text) || text.length >= maxSummaryChars || text.includes('...')) {
       this.#isPassedOn = true;
     }
     if (!sent.isRelevant || !isWrite(sent)) {
@@ -215,6 +232,7 @@ class TrafficExplainer implements TraceExplainer {
     received.arrivedNs = timeNs;
     if (!isResponse(message.text) && !unknownData.test(message.text)) {
       getOrCreate(this.#unanswered, connection, () => []).push(received);
+      this.#latestRequests.set(`${received.receiver} ${message.from}`, received);
     }
 
     if (this.#nodes.includes(received.sender)) {
@@ -232,7 +250,8 @@ class TrafficExplainer implements TraceExplainer {
     // A status or a row count is no mention of a number.
     const content = message.text.replace(/^(\d+|OK [A-Z][A-Z \d]*)/, '');
     const isRelevant = request?.isRelevant === true || this.#isRelevant(content);
-    return { message, sender, receiver, sentNs, arrivedNs: null, response: null, isRelevant };
+    const parent = this.#latestRequests.get(`${sender} ${message.client}`);
+    return { message, sender, receiver, sentNs, arrivedNs: null, response: null, isRelevant, parent };
   }
 
   /** `causeClause` is given if the message caused the anomaly. */

@@ -6,7 +6,7 @@ import { redactHeader, redactMessage } from './redact.ts';
 import { RedisDecoder } from './redis-traffic.ts';
 
 /** The maximum length of a message's text in a trace, in characters. */
-const maxSummaryChars = 120;
+export const maxSummaryChars = 120;
 
 /**
  * How much of a text is searched for credentials before it is shortened. A credential that is cut
@@ -28,8 +28,16 @@ type Headers = NonNullable<ExplanationStep['headers']>;
  */
 type OnMessage = (text: string, call?: string, headers?: Headers) => void;
 
+/** On whose behalf a message was sent, as far as that is known. */
+export interface MessageOrigin {
+  /** The line of the user's code. */
+  readonly source?: string | undefined;
+  /** The endpoint from which the request came that the sender was handling. */
+  readonly client?: string | undefined;
+}
+
 /** A trace entry for a message that a node sent or received. Times are in nanoseconds. */
-export interface TracedMessage {
+export interface TracedMessage extends MessageOrigin {
   readonly time: number;
   readonly what: 'sent' | 'received';
   /** The endpoints in `host:port` form, such as `n1:32768`. */
@@ -44,8 +52,6 @@ export interface TracedMessage {
    * - Anything else: the number of bytes.
    */
   readonly text: string;
-  /** The line of the user's code that sent the message, if it is known. */
-  readonly source?: string;
   /** The headers of an HTTP request that was sent. */
   readonly headers?: Headers;
 }
@@ -155,13 +161,13 @@ const emptyBuffer = Buffer.alloc(0);
 
 /**
  * Creates a decoder that appends the messages in one direction of a connection to a node's trace.
- * `sourceOf` is called for each one that is sent.
+ * `originOf` is called for each one that is sent.
  */
 export function createTraceDecoder(
   trace: { nowNs(): number; append(lines: string): void },
   what: TracedMessage['what'],
   { local, remote }: Socket,
-  sourceOf?: (call?: string) => string | undefined,
+  originOf?: (call?: string) => MessageOrigin | undefined,
 ): TrafficDecoder {
   const isSent = what === 'sent';
   const localEnd = `${local.host}:${local.port}`;
@@ -169,7 +175,7 @@ export function createTraceDecoder(
   const from = isSent ? localEnd : remoteEnd;
   const to = isSent ? remoteEnd : localEnd;
   return new TrafficDecoder((text, call, headers) => {
-    const details = isSent ? { source: sourceOf?.(call), headers } : {};
+    const details = isSent ? { ...originOf?.(call), headers } : {};
     trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text, ...details })}\n`);
   });
 }

@@ -68,6 +68,8 @@ export interface MemoryNetwork {
   traffic(from: string, to: string): LinkTraffic;
   /** The ports on `to` that `from` has tried to connect to so far. */
   portsUsed(from: string, to: string): readonly number[];
+  /** The host's sockets whose peers have vanished unnoticed. */
+  halfOpenSockets(host: string): readonly { readonly remote: Address; readonly isServer: boolean }[];
   /** Kills all processes on the host. Peers see their connections close. */
   crash(host: string): void;
   /**
@@ -151,6 +153,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     restore: (fault, from, to) => topology.link(from, to).restore(fault),
     traffic: (from, to) => ({ ...topology.link(from, to).traffic }),
     portsUsed: (from, to) => [...topology.link(from, to).ports],
+    halfOpenSockets: (name) => [...topology.host(name).sockets.ends].filter((end) => end.isHalfOpen),
 
     crash: (name) => topology.closeAll(name, 'graceful'),
     powerLoss: (name) => {

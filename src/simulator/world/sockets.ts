@@ -214,6 +214,12 @@ export class SocketEnd implements Socket, PipeEnd {
     return this.#accept !== null;
   }
 
+  /** Whether the peer has forgotten the connection, and this end would have to send to learn it. */
+  get isHalfOpen(): boolean {
+    const isUnaware = this.state === 'open' && !this.#hasReceivedFin && !this.outbound.isStalled;
+    return isUnaware && this.#peer?.state === 'closed';
+  }
+
   observe(events: SocketEvents): void {
     this.#events = events;
   }

@@ -107,6 +107,7 @@ export function createHttpServerClass(
         const connection = this.#tracked.get(request.socket);
         if (connection !== undefined) {
           this.#trackRequest(connection, request, response);
+          watchForHang(simProcess, request, response);
         }
       } else if (name === 'upgrade' || name === 'connect') {
         this.#tracked.delete(request.socket);
@@ -158,6 +159,20 @@ export function createHttpServerClass(
       }
     }
   };
+}
+
+function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, response: http.ServerResponse): void {
+  const { socket, method, url } = request;
+  const peer = getTransport(socket)?.simulatedPeer;
+  if (peer === undefined) {
+    return;
+  }
+  // A stream of events never ends, and a client that has left needs no response.
+  const isStream = () => response.headersSent && !response.hasHeader('content-length');
+  const isPending = () => !response.writableEnded && socket.writable && !isStream();
+  // A query may contain credentials.
+  machine.watchRequest?.(peer.host, `${method} ${url?.split('?')[0]}`, isPending);
+  waits?.enterHandler({ client: `${peer.host}:${peer.port}`, isPending });
 }
 
 /**

@@ -144,6 +144,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return this.#localInfo ?? {};
   }
 
+  /** The peer on the simulated network. Unlike `remoteAddress`, reading it changes nothing. */
+  get simulatedPeer(): KernelSocket['remote'] | undefined {
+    return this.#handle?.remote;
+  }
+
   get #remoteInfo(): AddressInfo | undefined {
     const { addresses } = this.#host.simProcess;
     if (this.#isOpen && this.#handle !== null && this.#family !== 'unix') {
@@ -470,7 +475,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       return;
     }
     this.#decoders[direction] ??= createTraceDecoder(trace, direction, handle, (call) =>
-      callSites?.sourceOfMessage(call),
+      callSites?.originOfMessage(call),
     );
     this.#decoders[direction].push(bytes);
   }

@@ -1,0 +1,54 @@
+// Every request to a simulated service must end, and so must every cron job. Clients give up after
+// seconds, so only a long wait tells a slow handler from one that hangs.
+
+import { sleep } from '../../base/ports/clock.ts';
+import type { PendingWork } from '../../cluster/cluster.ts';
+import { recordEvent } from '../../history/events.ts';
+import type { Run } from '../run-state.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+import { longWaitMs } from './convergence.ts';
+
+/**
+ * Node's default keep-alive ends a half-open connection within this time. A longer wait could only
+ * remove a warning, and many correct services would pay for it.
+ */
+const halfOpenTimeoutMs = 75_000;
+const minPauseMs = 10;
+
+export function hangTimeoutMsOf({ system }: RunSpec): number {
+  return Math.max(longWaitMs, system.convergenceMs ?? 0);
+}
+
+/**
+ * Waits for work to end, and records a `hangs` event if some does not. Resolves to whether all of
+ * it has ended, or is explained by a half-open connection.
+ */
+export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): Promise<boolean> {
+  const { cluster, options, interrupt } = run;
+  let waitedMs = 0;
+  while (!interrupt.requested) {
+    const hangs = work
+      .filter((each) => each.isPending())
+      .map(({ node, request, startNs }) => ({
+        node,
+        request,
+        ageNs: cluster.clock.nowNs() - startNs,
+        halfOpen: cluster.findHalfOpenConnection?.(node),
+      }));
+    if (hangs.length === 0) {
+      return true;
+    }
+
+    const areExplained = hangs.every(({ halfOpen }) => halfOpen !== undefined);
+    const remainingMs = (areExplained ? halfOpenTimeoutMs : hangTimeoutMsOf(options)) - waitedMs;
+    if (remainingMs <= 0) {
+      recordEvent(run.record, 'hangs', { waitedMs, hangs });
+      return areExplained;
+    }
+
+    const pauseMs = Math.min(remainingMs, Math.max(minPauseMs, Math.ceil(waitedMs / 4)));
+    await sleep(cluster.clock, pauseMs);
+    waitedMs += pauseMs;
+  }
+  return false;
+}

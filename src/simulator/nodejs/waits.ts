@@ -1,0 +1,99 @@
+// Finds out what a program waits for at the end of a traced run. JavaScript cannot list suspended
+// functions, but each `await` makes a promise. So the stack of every unsettled promise is kept.
+//
+// Nothing here may change what the program does: its history must equal that of the untraced run.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { promiseHooks } from 'node:v8';
+import { lazyStack, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { TracedWait, TracedWaits } from '../tracing/stall-explainer.ts';
+import type { CallSites } from './call-sites.ts';
+import { isCurrentProcess } from './current.ts';
+import { PoolLoans } from './pools.ts';
+import type { ProgramMachine, SimProcess } from './sim-process.ts';
+
+const maxFrames = 12;
+/** The number of promises of one handler that are examined, starting with the latest. */
+const maxExamined = 200;
+
+interface Handler {
+  /** The client's end of the connection, such as `clients:32768`. */
+  readonly client: string;
+  readonly isPending: () => boolean;
+}
+
+interface Unsettled {
+  readonly timeNs: number;
+  readonly handler: Handler | undefined;
+  /** Whether `await` or `then` made the promise. */
+  readonly isContinuation: boolean;
+  readonly stack: () => string;
+}
+
+export class Waits {
+  readonly loans: PoolLoans;
+  readonly #context = new AsyncLocalStorage<Handler>();
+  readonly #unsettled = new Map<object, Unsettled>();
+  #handlers: Handler[] = [];
+  readonly #callSites: CallSites;
+
+  constructor(process: SimProcess, callSites: CallSites, trace: NonNullable<ProgramMachine['trace']>) {
+    this.#callSites = callSites;
+    this.loans = new PoolLoans(process, () => trace.nowNs());
+
+    const init = (promise: object, parent: Promise<unknown> | undefined): void => {
+      if (!isCurrentProcess(process)) {
+        return;
+      }
+      const isContinuation = parent !== undefined;
+      const stack = lazyStack(init, maxFrames);
+      this.#unsettled.set(promise, { timeNs: trace.nowNs(), handler: this.#context.getStore(), isContinuation, stack });
+      if (isContinuation) {
+        this.loans.onAwait(parent);
+      }
+    };
+    const stop = promiseHooks.createHook({ init, settled: (promise) => void this.#unsettled.delete(promise) });
+    process.machine.eventLoop.onEnd(() => {
+      stop();
+      this.#context.disable();
+      this.#unsettled.clear();
+    });
+
+    trace.onRunEnd?.(() => {
+      const handlers = this.#handlers.filter((handler) => handler.isPending());
+      const waits = [...handlers, undefined].map((handler) => this.#findWait(handler));
+      const line: TracedWaits = { time: trace.nowNs(), what: 'waits', node: process.name, waits, loans: this.loans.list() };
+      trace.append(`${JSON.stringify(line)}\n`);
+    });
+  }
+
+  /** Attributes the running code, and all that it starts, to a request. */
+  enterHandler(handler: Handler): void {
+    this.#handlers = [...this.#handlers.filter((each) => each.isPending()), handler];
+    this.#context.enterWith(handler);
+  }
+
+  /** The client whose request the running code is handling, if any. */
+  get client(): string | undefined {
+    const handler = this.#context.getStore();
+    return handler?.isPending() ? handler.client : undefined;
+  }
+
+  /** Without a handler, finds the wait of the code that no request has started. */
+  #findWait(handler: Handler | undefined): TracedWait {
+    const promises = [...this.#unsettled.values()]
+      .filter((promise) => promise.handler === handler)
+      .slice(-maxExamined)
+      // The promise of an async function itself only tells where that function begins.
+      .filter(({ isContinuation, stack }) => isContinuation || /^ +at (new Promise|\S*withResolvers)/m.test(stack()))
+      .map((promise) => ({ ...promise, frames: parseStack(promise.stack()).filter((at) => !at.startsWith('node:')) }))
+      .map((promise) => ({ ...promise, source: this.#callSites.source(promise.frames) }));
+
+    // Of the calls that were suspended together, the innermost one was the first.
+    const own = promises.filter(({ source }) => source !== undefined);
+    const innermost = own.find(({ timeNs }) => timeNs === own.at(-1)?.timeNs);
+    const [maker = ''] = promises.findLast(({ isContinuation }) => !isContinuation)?.frames ?? [];
+    const promise = this.#callSites.source([maker]) ?? /.*\/node_modules\/(?!raft-chaos\/)(.*):\d+$/.exec(maker)?.[1];
+    return { client: handler?.client, source: innermost?.source, promise, sinceNs: promises.at(-1)?.timeNs };
+  }
+}

@@ -1,0 +1,229 @@
+// Names the two statements whose race explains an anomaly, from the traced traffic alone. This
+// is a heuristic for reports, and never changes a verdict. The typical find is a lost update:
+//
+//   n1: SELECT stock FROM items WHERE id = 7        the read
+//   n2: UPDATE items SET stock = 4 WHERE id = 7     the missed write, which commits in between
+//   n1: UPDATE items SET stock = 4 WHERE id = 7     the write that depends on the read
+
+import { abbreviate } from '../../checker/verdict.ts';
+import { isWrite, mayHaveChangedData, type Transmission } from './traffic-cause.ts';
+
+const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|rollback)\b/i;
+/** A Redis command that reads or changes the value of one key. A path is not a key. */
+const redisCommand =
+  /^(?:h?(?:m?get|getall|m?set|p?setex|del|exists|(?:in|de)cr(?:by)?)|unlink|[sz](?:add|rem|card)|s(?:ismember|members)|[lz]range|[lr]push|llen) ([^/\s]\S*)/i;
+
+const maxInterleaved = 14;
+
+export function isStatement(text: string): boolean {
+  return sqlStatement.test(text) || redisCommand.test(text);
+}
+
+/** A SQL statement or Redis command that the database has answered. */
+interface Statement {
+  readonly request: Transmission;
+  readonly text: string;
+  /** The table, or the key in Redis. Undefined for statements such as `BEGIN`. */
+  readonly table: string | undefined;
+  readonly response: Transmission;
+  /**
+   * When its changes became visible. Null if it changed nothing, or is not known to have committed.
+   */
+  readonly committedNs: number | null;
+}
+
+/** Two statements that raced: `request` is the one that lost, and `text` names both. */
+interface Race {
+  readonly request: Transmission;
+  readonly text: string;
+}
+
+interface Conflict {
+  readonly loser: Statement;
+  readonly rival: Statement;
+  readonly text: string;
+}
+
+/**
+ * How soon after a response a node must send a statement on another connection for that to count as
+ * its reaction.
+ */
+const reactionNs = 1e6;
+
+/**
+ * Finds the last race about the subject of an anomaly. `requests` are in the order in which they
+ * were sent. A race is a deadlock, or a write that commits after another request has read the row
+ * and before that request commits its own write. Rows are recognized by their table and a literal
+ * in `WHERE`. `cited` are the clients' requests for the anomaly's operations.
+ */
+export function findRace(requests: readonly Transmission[], cited: readonly Transmission[]): Race | null {
+  const statements = requests.flatMap((request, index) => toStatement(request, requests.slice(index + 1)));
+  const accesses = statements.filter(({ table }) => table !== undefined);
+  const findAmong = (suspects: readonly Statement[]): Conflict | undefined => {
+    const conflicts = suspects.flatMap((statement) => {
+      const rivals = accesses.filter((other) => other !== statement && touchSameRow(statement, other));
+      return findDeadlock(statement, rivals) ?? findMissedWrite(statement, rivals, statements) ?? [];
+    });
+    return conflicts.findLast(({ rival }) => isDeletion(rival)) ?? conflicts.at(-1);
+  };
+
+  // A database may know the subject by another name, such as the ID inside a cookie. Then the
+  // rows that the anomaly's own requests have touched stand for it.
+  const ofCited = accesses.filter(({ request: { parent } }) => parent !== undefined && cited.includes(parent));
+  const isNamed = ofCited.some(({ request }) => request.isRelevant);
+  const conflict =
+    findAmong(accesses.filter(({ request }) => request.isRelevant)) ??
+    findAmong(isNamed ? [] : accesses.filter((statement) => ofCited.some((own) => touchSameRow(own, statement))));
+  if (conflict === undefined) {
+    return null;
+  }
+  const lines = [`Two statements race: ${conflict.text}`, ...interleave(conflict, statements)];
+  return { request: conflict.loser.request, text: lines.join('\n') };
+}
+
+/** A write that undoes a deletion does more harm than one that overwrites another. */
+function isDeletion({ text }: Statement): boolean {
+  return /^(delete|h?del|unlink|[sz]rem) /i.test(text);
+}
+
+/** Lists the statements of both requests in the order in which the database answered them. */
+function interleave({ loser, rival }: Conflict, all: readonly Statement[]): string[] {
+  const first = loser.request.parent;
+  const second = rival.request.parent;
+  if (first === undefined || second === undefined) {
+    return [];
+  }
+
+  const ofBoth = all.filter(({ request: { parent } }) => parent === first || parent === second);
+  const essential = ofBoth.filter(({ table }) => table === undefined || table === loser.table);
+  const lines = (ofBoth.length > maxInterleaved ? essential : ofBoth)
+    .sort((a, b) => a.response.sentNs - b.response.sentNs)
+    .map(({ request, text, response }) => `${request.parent === first ? 'A' : 'B'}: ${text} → ${response.message.text}`);
+  const name = ({ receiver, message }: Transmission) => `${message.text} on ${receiver}`;
+  return [`A is ${name(first)}, and B is ${name(second)}:`, ...abbreviate(lines, maxInterleaved, String)];
+}
+
+/** Returns an empty list if the request was never answered. */
+function toStatement(request: Transmission, later: readonly Transmission[]): readonly Statement[] {
+  const { message, response } = request;
+  if (response === null) {
+    return [];
+  }
+  const { text } = message;
+  const sqlTable = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text)?.[1];
+  const table = sqlTable ?? redisCommand.exec(text)?.[1];
+  // A command that Redis has only queued may yet be discarded.
+  const isChange = isWrite(request) && mayHaveChangedData(request) && response.message.text !== 'OK QUEUED';
+  return [{ request, text, table, response, committedNs: isChange ? findCommitNs(request, later) : null }];
+}
+
+const transactionStart = /^(begin|start)\b/i;
+const transactionEnd = /^(commit|end|rollback(?! to))\b/i;
+
+/** When the database confirmed the commit of a statement, or null if it did not. */
+function findCommitNs(request: Transmission, later: readonly Transmission[]): number | null {
+  // A statement is inside a transaction if its connection ends one before it begins one.
+  const boundary = later.find(
+    ({ message: { from, text } }) =>
+      from === request.message.from && (transactionStart.test(text) || transactionEnd.test(text)),
+  );
+  const isInTransaction = boundary !== undefined && transactionEnd.test(boundary.message.text);
+  const { response } = isInTransaction ? boundary : request;
+
+  // The COMMIT of a failed transaction is answered with ROLLBACK.
+  return response !== null && /^OK(?! ROLLBACK)/.test(response.message.text) ? response.sentNs : null;
+}
+
+function touchSameRow(one: Statement, other: Statement): boolean {
+  if (one.table !== other.table || one.request.receiver !== other.request.receiver) {
+    return false;
+  }
+  const literal = firstWhereLiteral(one);
+  const otherLiteral = firstWhereLiteral(other);
+  // Without a literal, a statement may touch any row.
+  if (literal === undefined) {
+    return true;
+  }
+  // An INSERT has no WHERE, so look for the literal among its values.
+  return otherLiteral === undefined ? other.text.includes(literal) : literal === otherLiteral;
+}
+
+function firstWhereLiteral({ text }: Statement): string | undefined {
+  return /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1];
+}
+
+const deadlockError = 'ERROR 40P01';
+
+function findDeadlock(victim: Statement, rivals: readonly Statement[]): Conflict | null {
+  const abortedNs = victim.response.sentNs;
+  if (!victim.response.message.text.startsWith(deadlockError)) {
+    return null;
+  }
+  // The other party was still waiting when the victim was aborted.
+  const rival = rivals.findLast(({ request, response }) => request.sentNs < abortedNs && response.sentNs >= abortedNs);
+  if (rival === undefined) {
+    return null;
+  }
+  return { loser: victim, rival, text: `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues` };
+}
+
+function findMissedWrite(read: Statement, rivals: readonly Statement[], all: readonly Statement[]): Conflict | null {
+  // A write with a subquery reads when it arrives, but may be answered much later.
+  const isAlsoWrite = isWrite(read.request);
+  if (isAlsoWrite && !/\bselect\b/i.test(read.text)) {
+    return null;
+  }
+
+  const readNs = isAlsoWrite ? (read.request.arrivedNs ?? 0) : read.response.sentNs;
+  const dependentWrite = isAlsoWrite ? read : findWriteAfter(read, all);
+  const untilNs = dependentWrite?.committedNs;
+  if (dependentWrite === undefined || untilNs == null) {
+    return null;
+  }
+
+  const between = rivals.filter(
+    ({ request, committedNs }) =>
+      !isSameRequest(request, dependentWrite.request) &&
+      committedNs !== null &&
+      committedNs > readNs &&
+      committedNs <= untilNs,
+  );
+  const missed = between.find(isDeletion) ?? between[0];
+  if (missed === undefined) {
+    return null;
+  }
+
+  const ending = isAlsoWrite
+    ? 'while it is in progress'
+    : `between that read and the commit of ${quote(dependentWrite)}`;
+  return { loser: read, rival: missed, text: `${quote(read)} overlaps with ${quote(missed)}, which commits ${ending}` };
+}
+
+/** Goes by the connection if the requests are not known. */
+function isSameRequest(one: Transmission, other: Transmission): boolean {
+  return one.parent && other.parent ? one.parent === other.parent : one.message.from === other.message.from;
+}
+
+/** Follows the statements that a node sends in reaction to a read, up to the first write. */
+function findWriteAfter(read: Statement, all: readonly Statement[]): Statement | undefined {
+  const { sender, message, parent } = read.request;
+  if (parent !== undefined) {
+    const writes = all
+      .slice(all.indexOf(read) + 1)
+      .filter(({ request, table }) => request.parent === parent && table !== undefined && isWrite(request));
+    return writes.find(({ table }) => table === read.table) ?? writes.find(({ request }) => request.isRelevant);
+  }
+
+  const answeredNs = read.response.arrivedNs ?? Number.POSITIVE_INFINITY;
+  const reactions = all
+    .slice(all.indexOf(read) + 1)
+    .filter(({ request: { sentNs } }) => sentNs >= answeredNs && sentNs < answeredNs + reactionNs)
+    .filter(({ request, table }) => request.sender === sender && request.isRelevant && table !== undefined);
+  const next = reactions.find(({ request }) => request.message.from === message.from) ?? reactions[0];
+  return next !== undefined && !isWrite(next.request) ? findWriteAfter(next, all) : next;
+}
+
+function quote({ request: { sender, message }, text }: Statement): string {
+  const location = message.source === undefined ? '' : ` (${message.source})`;
+  return `${sender}'s \`${text}\`${location}`;
+}

@@ -1,0 +1,148 @@
+// Says why a simulated service hangs, does not recover, or does not resume its work. The evidence
+// is its traffic, and the line `waits` with which each program's trace ends (nodejs/waits.ts).
+
+import { formatElapsed, plural } from '../../base/format.ts';
+import { addToList } from '../../base/multimap.ts';
+import type { AnomalyFocus, StallCause } from '../../system/explanation.ts';
+import type { Transmission } from './traffic-cause.ts';
+
+/** The last line of a program's trace. All its times are on the trace's clock. */
+export interface TracedWaits {
+  readonly time: number;
+  readonly what: 'waits';
+  readonly node: string;
+  /** One for each unanswered request, oldest first, and then one for all other code. */
+  readonly waits: readonly TracedWait[];
+  readonly loans: readonly TracedLoan[];
+}
+
+export interface TracedWait {
+  /** The endpoint from which the request came. */
+  readonly client: string | undefined;
+  /** The line of the user's code that is suspended. */
+  readonly source: string | undefined;
+  /** Where the awaited promise was made, such as `pg-pool/index.js:35`. */
+  readonly promise: string | undefined;
+  readonly sinceNs: number | undefined;
+}
+
+/** A connection that was taken from a pool and not returned. */
+export interface TracedLoan {
+  readonly sinceNs: number;
+  readonly source: string | undefined;
+}
+
+/** A younger wait or loan may be ordinary work in progress. */
+const minAgeNs = 3e9;
+/** A statement that is sent this often outside any request counts as a worker's loop. */
+const minRepeats = 3;
+
+export class StallExplainer {
+  readonly #focus: AnomalyFocus;
+  readonly #findRequest: (node: string, client: string) => Transmission | undefined;
+  readonly #programs: TracedWaits[] = [];
+  /** The last call that was made for each request, and for each node outside its requests. */
+  readonly #lastCalls = new Map<Transmission | string, Transmission>();
+  /** The calls outside any request, by their sender and their first words. */
+  readonly #loops = new Map<string, { readonly count: number; readonly last: Transmission }>();
+
+  constructor(focus: AnomalyFocus, findRequest: (node: string, client: string) => Transmission | undefined) {
+    this.#focus = focus;
+    this.#findRequest = findRequest;
+  }
+
+  addWaits(program: TracedWaits): void {
+    this.#programs.push(program);
+  }
+
+  addCall(call: Transmission): void {
+    const { parent, sender, message } = call;
+    this.#lastCalls.set(parent ?? sender, call);
+    if (parent === undefined) {
+      const shape = `${sender} ${message.text.replaceAll(/'[^']*'?|\S*\d\S*/g, '#').slice(0, 60)}`;
+      this.#loops.set(shape, { count: (this.#loops.get(shape)?.count ?? 0) + 1, last: call });
+    }
+  }
+
+  describe(): StallCause | null {
+    const { kind, nodes = [] } = this.#focus.anomaly;
+    for (const program of this.#programs.filter(({ node }) => nodes.length === 0 || nodes.includes(node))) {
+      const stuck = kind === 'not-resumed' ? this.#describeStoppedLoop(program) : this.#describeWait(program);
+      const clauses = [...describeLoans(program), ...stuck];
+      if (clauses.length > 0) {
+        return { nodes: [program.node], text: clauses.join('; '), isConclusive: kind === 'hang' };
+      }
+    }
+    return null;
+  }
+
+  #describeWait({ node, time, waits: [wait] }: TracedWaits): string[] {
+    const request = wait?.client === undefined ? undefined : this.#findRequest(node, wait.client);
+    const isOldRequest = request !== undefined && time - request.message.time >= minAgeNs;
+    if (wait === undefined || !(isOldRequest || this.#focus.anomaly.kind === 'hang')) {
+      return [];
+    }
+
+    const subject = request === undefined ? node : `${node}'s handler of ${request.message.text}`;
+    const call = this.#lastCalls.get(request ?? node);
+    const lastCall = call === undefined ? [] : [`its last call, ${quoteCall(call)}, ${describeOutcome(call)}`];
+    if (wait.sinceNs === undefined) {
+      const state = request === undefined ? 'a timer or a socket keeps it alive' : 'has not responded';
+      return [`${subject} awaits no promise, but ${state}`, ...lastCall];
+    }
+    return [`${subject} ${describeAwait(wait, time)}`, ...lastCall];
+  }
+
+  /** Prefers a loop whose last call failed, and then the busiest one. */
+  #describeStoppedLoop({ node, time, waits }: TracedWaits): string[] {
+    const healedNs = this.#focus.stall?.fromNs ?? 0;
+    const [loop] = [...this.#loops.values()]
+      .filter(({ count, last }) => last.sender === node && (count >= minRepeats || hasFailed(last)))
+      // A loop that still runs has made a call in the second half of the time since the faults.
+      .filter(({ last }) => time - last.message.time > Math.max(minAgeNs, last.sentNs - healedNs))
+      .sort((a, b) => Number(hasFailed(b.last)) - Number(hasFailed(a.last)) || b.count - a.count);
+    if (loop === undefined) {
+      return [];
+    }
+
+    const { count, last } = loop;
+    const ending = `the last of ${plural(count, 'such call')}, at ${formatElapsed(last.sentNs)}, ${describeOutcome(last)}`;
+    const wait = waits.at(-1);
+    const isStuck = wait?.source !== undefined && time - (wait.sinceNs ?? time) >= minAgeNs;
+    return [`${node} stops sending ${quoteCall(last)}: ${ending}`, ...(isStuck ? [`it ${describeAwait(wait, time)}`] : [])];
+  }
+}
+
+function describeAwait({ source, promise, sinceNs = 0 }: TracedWait, nowNs: number): string {
+  const place = source === undefined ? '' : ` at ${source}`;
+  if (nowNs - sinceNs < minAgeNs) {
+    return `keeps running${place}`;
+  }
+  return `waits${place} for a promise${promise === undefined ? '' : ` from ${promise}`} that never settles`;
+}
+
+function describeLoans({ node, time, loans }: TracedWaits): string[] {
+  const byPlace = new Map<string, TracedLoan[]>();
+  for (const loan of loans.filter(({ sinceNs }) => time - sinceNs >= minAgeNs)) {
+    addToList(byPlace, loan.source === undefined ? '' : ` at ${loan.source}`, loan);
+  }
+  return [...byPlace].map(
+    ([place, { length }]) =>
+      `${node} took ${plural(length, 'connection')} from a pool${place}, and never returned ${length === 1 ? 'it' : 'them'}`,
+  );
+}
+
+function quoteCall({ receiver, message: { text, source } }: Transmission): string {
+  return `\`${text}\` to ${receiver}${source === undefined ? '' : ` (${source})`}`;
+}
+
+function hasFailed({ response }: Transmission): boolean {
+  return response?.arrivedNs == null || /^(ERROR|5\d\d)/.test(response.message.text);
+}
+
+function describeOutcome({ arrivedNs, response }: Transmission): string {
+  if (response === null) {
+    return arrivedNs === null ? 'was not delivered' : 'got no response';
+  }
+  return response.arrivedNs === null ? 'was answered, but the response was lost' : `got ${response.message.text}`;
+}
