@@ -62,9 +62,9 @@ it('retries a failed cron job, and reports one that keeps failing', async () => 
 it.each([
   ['worker', true],
   ['job', false],
-])('warns of a cron job that never ends: %s', async (ROLE, isWarned) => {
-  const { warnings = [] } = await withWorker({ intervalMs: 500, environment: () => ({ ROLE }) });
-  expect(warnings.join().includes('never ran to completion')).toBe(isWarned);
+])('reports a cron job that never ends: %s', async (ROLE, hangs) => {
+  const { anomalies } = await withWorker({ intervalMs: 500, environment: () => ({ ROLE }) });
+  expect(anomalies.some(({ kind }) => kind === 'hang')).toBe(hangs);
 });
 
 it('warns that a dependency was never killed', async () => {

@@ -137,6 +137,7 @@ function currentFrames(): readonly string[] {
  * recognized in the traffic.
  */
 interface DriverMethod {
+  /** A package may be a fork or have an alias, so a distinctive path within it is enough. */
   readonly file: RegExp;
   readonly name: string;
   describe(argument: never): readonly [text: string, identity?: object];
@@ -149,7 +150,7 @@ const driverMethods: readonly DriverMethod[] = [
     describe: (query: string | { readonly text?: string }) => [typeof query === 'string' ? query : String(query.text)],
   },
   {
-    file: /\/node_modules\/(ioredis|iovalkey)\/built\/Redis\.js$/,
+    file: /\/node_modules\/.*\/built\/Redis\.js$/,
     name: 'sendCommand',
     describe: (command: { readonly name: string; readonly args?: readonly unknown[] }) => [
       redisCall(`${command.name} ${command.args?.[0] ?? ''}`),
@@ -157,7 +158,7 @@ const driverMethods: readonly DriverMethod[] = [
     ],
   },
   {
-    file: /\/node_modules\/@redis\/client\/dist\/lib\/client\/commands-queue\.js$/,
+    file: /\/node_modules\/.*\/dist\/lib\/client\/commands-queue\.js$/,
     name: 'addCommand',
     describe: (words: readonly unknown[]) => [redisCall(`${words[0]} ${words[1] ?? ''}`)],
   },

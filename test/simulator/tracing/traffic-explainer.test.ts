@@ -4,18 +4,19 @@ import { trafficObserver } from '../../../src/simulator/tracing/traffic-explaine
 import type { ExplanationStep } from '../../../src/system/explanation.ts';
 
 /** A message that is sent at a time, and arrives at another or never. */
-type Message = readonly [sentNs: number, arrivedNs: number | null, from: string, to: string, text: string];
+type Message = readonly [sentNs: number, arrivedNs: number | null, from: string, to: string, text: string, client?: string];
 
 const invocation: Operation = { index: 0, time: 0, type: 'invoke', process: 0, f: 'add', value: 17, node: 'n1' };
 const pair: Pair = { invocation, completion: { ...invocation, index: 1, time: 100, type: 'ok' } };
 
 function explain(kind: string, messages: readonly Message[], details: Record<string, number> = { element: 17 }) {
   const anomaly = { kind, sentence: '', operations: [0], details };
-  const focus = { anomaly, fromNs: 0, untilNs: 100, rule: null, operations: [pair], cited: new Set([0]) };
+  const stall = kind === 'not-resumed' ? { fromNs: 50, untilNs: 100, lagging: [], faulted: [] } : undefined;
+  const focus = { anomaly, stall, fromNs: 0, untilNs: 100, rule: null, operations: [pair], cited: new Set([0]) };
   const steps: ExplanationStep[] = [];
   const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (step) => steps.push(step), {});
-  const events = messages.flatMap(([sentNs, arrivedNs, from, to, text]) => [
-    ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, text }]),
+  const events = messages.flatMap(([sentNs, arrivedNs, from, to, text, client]) => [
+    ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, text, client }]),
     ...(arrivedNs === null ? [] : [{ time: arrivedNs, what: 'received', from, to, text }]),
   ]);
   for (const event of events.sort((a, b) => a.time - b.time)) {
@@ -87,4 +88,40 @@ it.each([
     [5, 6, 'n1:1', 'db:5', 'PUT /17'],
   ]);
   expect(causes).toHaveLength(count);
+});
+
+it.each([
+  [20, ['A: GET s → OK user', 'B: DEL s → OK 1', 'A: SET s user → OK']],
+  [40, undefined],
+])('interleaves two requests only if they race: a deletion at %i', (atNs, lines) => {
+  const { causes } = explain('revived', [
+    [1, 2, 'client:1', 'n1:80', 'POST /visit'],
+    [3, 4, 'client:2', 'n1:80', 'POST /logout'],
+    [10, 11, 'n1:1', 'db:5', 'GET s', 'client:1'],
+    [12, 13, 'db:5', 'n1:1', 'OK user'],
+    [atNs, atNs + 1, 'n1:1', 'db:5', 'DEL s', 'client:2'],
+    [atNs + 2, atNs + 3, 'db:5', 'n1:1', 'OK 1'],
+    [30, 31, 'n1:1', 'db:5', 'SET s user', 'client:1'],
+    [32, 33, 'db:5', 'n1:1', 'OK'],
+    [50, null, 'n1:80', 'client:2', '200'],
+  ]);
+  expect(causes[0]?.split('\n').slice(2)).toEqual(lines);
+});
+
+it('names the loop that a worker has not resumed, and not one that still runs', () => {
+  const { explainer } = explain('not-resumed', [
+    [1, null, 'n1:1', 'db:5', 'PING'],
+    [5, 6, 'n1:2', 'db:5', 'SELECT next_job()'],
+    [7, 8, 'db:5', 'n1:2', 'ERROR 57P01'],
+    [50e9, null, 'n1:1', 'db:5', 'PING'],
+  ]);
+  const end = { time: 60e9, what: 'waits', node: 'n1', waits: [], loans: [] };
+  explainer.addEvent(end.time, end);
+  expect(explainer.describeStall?.()?.text).toMatch(/next_job.*ERROR 57P01/);
+});
+
+it('does not claim that a value was never sent, if the trace has shortened a message', () => {
+  const conflictAfter = (text: string) => explain('lost', [[1, 2, 'n1:1', 'db:5', text]]).explainer.describeConflict(pair);
+  expect(conflictAfter('INSERT 3')).not.toBe('');
+  expect(conflictAfter('INSERT '.padEnd(200, 'x'))).toBe('');
 });
