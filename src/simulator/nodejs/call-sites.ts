@@ -29,7 +29,7 @@ export class CallSites {
   readonly #sources = new WeakMap<object, MessageOrigin>();
   readonly #currentClient: () => string | undefined;
 
-  constructor(project: string, currentClient: () => string | undefined) {
+  constructor(project: string, currentClient = (): string | undefined => undefined) {
     this.#currentClient = currentClient;
     this.#project = project;
   }

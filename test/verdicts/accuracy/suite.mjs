@@ -159,6 +159,12 @@ const systems = [
       { is: 'correct', option: `lib=${correct}`, ...shared },
     ];
   }),
+  ...['expiry=5', 'expiry=900'].map((option) => ({
+    is: 'correct',
+    system: npmBugs.moduleOf('pg-boss'),
+    option,
+    packages: npmBugs.packages,
+  })),
 
   maelstrom('correct', 'ok-gossip'),
   maelstrom('broken', 'bad-send-once'),

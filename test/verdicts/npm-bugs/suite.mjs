@@ -62,6 +62,15 @@ export const bugs = [
     correct: 'guarded',
   },
   { name: 'ioredis', report: 'ioredis#800', kinds: ['lost', 'unexpected', 'stale', 'vanished'], control: 'fixed' },
+  { name: 'ioredis-hang', report: 'ioredis#2193', kinds: ['hang'], control: 'fixed' },
+  { name: 'kysely', report: 'kysely#1990', kinds: ['no-recovery'], control: 'fixed' },
+  {
+    name: 'connect-redis',
+    report: 'connect-redis#328',
+    workload: 'test/verdicts/npm-bugs/logout.mjs',
+    kinds: ['alive-after-logout'],
+    control: 'control',
+  },
 ];
 
 export const moduleOf = (name) => `test/verdicts/npm-bugs/${name}.mjs`;
