@@ -508,7 +508,7 @@ export interface Cluster {
   trace?(node: string): string;
   /** Makes the programs add to their traces what they still wait for. Only in simulations. */
   endTraces?(): void;
-  /** The clients' requests and the cron jobs that a service has not finished. Only in simulations. */
+  /** A service's unanswered requests and running cron jobs. Only in simulations. */
   pendingWork?(): readonly PendingWork[];
   /** Describes a half-open connection that may block a node. Only in simulations. */
   findHalfOpenConnection?(node: string): string | undefined;

@@ -6,11 +6,11 @@
 
 import { collectEvidence } from './phases/evidence.ts';
 import { readFinalState, recover, restartAndReadAgain } from './phases/finish.ts';
+import { awaitPendingWork } from './phases/hangs.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
-import { awaitPendingWork } from './phases/hangs.ts';
 /**
  * Executes a run, from cluster startup through the final reads. The caller is responsible for
  * stopping the cluster and checking the history. Rejects if the cluster cannot be started or a

@@ -16,12 +16,12 @@ import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
 import { backgroundTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
+import { hangTimeoutMsOf } from './phases/hangs.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
-import { hangTimeoutMsOf } from './phases/hangs.ts';
 
 /** A request of these workloads may wait for what another client does. */
 const blockingWorkloads = ['lock', 'lock-set', 'queue', 'log', 'watch'];

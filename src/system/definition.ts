@@ -184,7 +184,11 @@ export interface SystemDefinition<Options extends string = string> {
    * whose functions run on that machine, in virtual time. Users do not write this function; the
    * harness adds it to their definitions.
    */
-  readonly simulateClients?: (machine: SimulatedMachine, clock: Clock, staysConnected: () => boolean) => Promise<SimulatedClients>;
+  readonly simulateClients?: (
+    machine: SimulatedMachine,
+    clock: Clock,
+    staysConnected: () => boolean,
+  ) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
   readonly tuning?: SystemTuning;
 

@@ -56,11 +56,11 @@ import { awaitStarts, StartupExitError } from '../startup.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
 import { collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
+import { createDisconnectPolicy, findHalfOpenConnection, isReplicated } from './hangs.ts';
 import { LateWrites } from './late-writes.ts';
 import { LinkFaults } from './link-faults.ts';
 import { createMaintenance } from './maintenance.ts';
 import { clientHost, type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
-import { createDisconnectPolicy, findHalfOpenConnection, isReplicated } from './hangs.ts';
 
 /**
  * The simulated host from which the harness sends status requests. It is separate from the clients'
@@ -407,7 +407,9 @@ export class SimCluster implements Cluster {
   pendingWork(): readonly PendingWork[] {
     return [...this.#nodes.values()]
       .flatMap((node) => node.pendingWork)
-      .filter(({ node, request }) => request === undefined || (this.#options.nodes.includes(node) && this.#mustRespond()));
+      .filter(
+        ({ node, request }) => request === undefined || (this.#options.nodes.includes(node) && this.#mustRespond()),
+      );
   }
 
   #mustRespond(): boolean {

@@ -264,7 +264,10 @@ export class SimNode {
       },
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#log(line),
-      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#log.bind(this), exit: exitIfCurrent, onRunEnd },
+      trace:
+        traceTime === null
+          ? null
+          : { nowNs: traceTime, append, log: this.#log.bind(this), exit: exitIfCurrent, onRunEnd },
       nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
       exit: (error) => exitIfCurrent(error),
       onTerminate: (handler) => {

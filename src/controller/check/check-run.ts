@@ -17,6 +17,7 @@ import { coverageWarnings, notTried, skippedFeatures } from '../../checker/healt
 import { extractFaults } from '../../checker/health/faults.ts';
 import { checkFinalChecks } from '../../checker/health/final-checks.ts';
 import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
+import { checkHangs, halfOpenWarnings } from '../../checker/health/hangs.ts';
 import { checkLogMatches } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
@@ -42,7 +43,6 @@ import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
 import type { ResourceLimits } from './search-limits.ts';
 import { rejectUnusedLimits, workloadCheckers } from './workload-checkers.ts';
-import { checkHangs, halfOpenWarnings } from '../../checker/health/hangs.ts';
 
 /** The user's workload, if the run had one, and the limits for a checker's search. */
 interface CheckRunOptions extends Pick<Definitions, 'workload'>, ResourceLimits {

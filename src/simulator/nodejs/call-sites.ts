@@ -2,8 +2,8 @@ import { getOrCreate } from '../../base/multimap.ts';
 import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import { redisCall } from '../tracing/redis-traffic.ts';
-import { sourceLocation } from './source-maps.ts';
 import type { MessageOrigin } from '../tracing/traffic.ts';
+import { sourceLocation } from './source-maps.ts';
 
 /** Enough frames to get from a socket through a driver and a query builder to the user's code. */
 const maxFrames = 40;

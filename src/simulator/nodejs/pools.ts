@@ -37,7 +37,10 @@ export class PoolLoans {
   onAwait(promise: Promise<unknown>): void {
     const source = this.#requests.get(promise);
     if (this.#requests.delete(promise)) {
-      promise.then((connection) => this.#lend(connection, source), () => undefined);
+      promise.then(
+        (connection) => this.#lend(connection, source),
+        () => undefined,
+      );
     }
   }
 
@@ -94,7 +97,11 @@ export function watchPools(file: string, exports: unknown, loans: PoolLoans | un
   }
 }
 
-function observeCalls(prototype: object, names: readonly string[], observe: (argument: unknown, result: unknown) => void): void {
+function observeCalls(
+  prototype: object,
+  names: readonly string[],
+  observe: (argument: unknown, result: unknown) => void,
+): void {
   for (const name of names) {
     const method = ownData(prototype, name);
     if (typeof method !== 'function') {

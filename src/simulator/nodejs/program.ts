@@ -11,9 +11,9 @@ import { createCryptoModule } from './modules/crypto.ts';
 import { createTimersModule } from './modules/timers.ts';
 import { parseNodeOptions } from './node-options.ts';
 import { createSubstitutes } from './packages/substitutes.ts';
+import { watchPools } from './pools.ts';
 import { createProcessObject, type ProgramStart } from './process-object.ts';
 import { type ProgramMachine, SimProcess } from './sim-process.ts';
-import { watchPools } from './pools.ts';
 
 /** The path to undici, the package that Node uses to implement `fetch`. */
 const undiciFile = createRequire(import.meta.url).resolve('undici');

@@ -144,7 +144,8 @@ export class SimProcess {
     this.cwd = project;
     this.#project = project;
     this.callSites = machine.trace ? new CallSites(project, () => this.waits?.client) : null;
-    this.waits = machine.trace && this.callSites && exitsWhenIdle ? new Waits(this, this.callSites, machine.trace) : null;
+    this.waits =
+      machine.trace && this.callSites && exitsWhenIdle ? new Waits(this, this.callSites, machine.trace) : null;
     this.refusals = new Refusals(this, project, { isRestart: start > 1 });
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);

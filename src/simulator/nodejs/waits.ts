@@ -62,7 +62,13 @@ export class Waits {
     trace.onRunEnd?.(() => {
       const handlers = this.#handlers.filter((handler) => handler.isPending());
       const waits = [...handlers, undefined].map((handler) => this.#findWait(handler));
-      const line: TracedWaits = { time: trace.nowNs(), what: 'waits', node: process.name, waits, loans: this.loans.list() };
+      const line: TracedWaits = {
+        time: trace.nowNs(),
+        what: 'waits',
+        node: process.name,
+        waits,
+        loans: this.loans.list(),
+      };
       trace.append(`${JSON.stringify(line)}\n`);
     });
   }

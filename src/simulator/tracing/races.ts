@@ -98,7 +98,9 @@ function interleave({ loser, rival }: Conflict, all: readonly Statement[]): stri
   const essential = ofBoth.filter(({ table }) => table === undefined || table === loser.table);
   const lines = (ofBoth.length > maxInterleaved ? essential : ofBoth)
     .sort((a, b) => a.response.sentNs - b.response.sentNs)
-    .map(({ request, text, response }) => `${request.parent === first ? 'A' : 'B'}: ${text} → ${response.message.text}`);
+    .map(
+      ({ request, text, response }) => `${request.parent === first ? 'A' : 'B'}: ${text} → ${response.message.text}`,
+    );
   const name = ({ receiver, message }: Transmission) => `${message.text} on ${receiver}`;
   return [`A is ${name(first)}, and B is ${name(second)}:`, ...abbreviate(lines, maxInterleaved, String)];
 }
@@ -164,7 +166,11 @@ function findDeadlock(victim: Statement, rivals: readonly Statement[]): Conflict
   if (rival === undefined) {
     return null;
   }
-  return { loser: victim, rival, text: `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues` };
+  return {
+    loser: victim,
+    rival,
+    text: `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues`,
+  };
 }
 
 function findMissedWrite(read: Statement, rivals: readonly Statement[], all: readonly Statement[]): Conflict | null {

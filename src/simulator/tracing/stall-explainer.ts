@@ -109,7 +109,10 @@ export class StallExplainer {
     const ending = `the last of ${plural(count, 'such call')}, at ${formatElapsed(last.sentNs)}, ${describeOutcome(last)}`;
     const wait = waits.at(-1);
     const isStuck = wait?.source !== undefined && time - (wait.sinceNs ?? time) >= minAgeNs;
-    return [`${node} stops sending ${quoteCall(last)}: ${ending}`, ...(isStuck ? [`it ${describeAwait(wait, time)}`] : [])];
+    return [
+      `${node} stops sending ${quoteCall(last)}: ${ending}`,
+      ...(isStuck ? [`it ${describeAwait(wait, time)}`] : []),
+    ];
   }
 }
 

@@ -84,7 +84,8 @@ class TrafficExplainer implements TraceExplainer {
     this.#focus = focus;
     this.#nodes = nodes;
     this.#onStep = onStep;
-    this.#stalls = focus.stall && new StallExplainer(focus, (node, client) => this.#latestRequests.get(`${node} ${client}`));
+    this.#stalls =
+      focus.stall && new StallExplainer(focus, (node, client) => this.#latestRequests.get(`${node} ${client}`));
     // A node that crashes, especially at startup, has often read a corrupt file.
     const crashedNodes = anomaly.kind === 'node-crash' ? anomaly.nodes : undefined;
     this.#files = new FileCallExplainer(this.#isRelevant, crashedNodes ?? []);

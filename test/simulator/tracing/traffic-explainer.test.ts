@@ -4,7 +4,14 @@ import { trafficObserver } from '../../../src/simulator/tracing/traffic-explaine
 import type { ExplanationStep } from '../../../src/system/explanation.ts';
 
 /** A message that is sent at a time, and arrives at another or never. */
-type Message = readonly [sentNs: number, arrivedNs: number | null, from: string, to: string, text: string, client?: string];
+type Message = readonly [
+  sentNs: number,
+  arrivedNs: number | null,
+  from: string,
+  to: string,
+  text: string,
+  client?: string,
+];
 
 const invocation: Operation = { index: 0, time: 0, type: 'invoke', process: 0, f: 'add', value: 17, node: 'n1' };
 const pair: Pair = { invocation, completion: { ...invocation, index: 1, time: 100, type: 'ok' } };
@@ -121,7 +128,8 @@ it('names the loop that a worker has not resumed, and not one that still runs', 
 });
 
 it('does not claim that a value was never sent, if the trace has shortened a message', () => {
-  const conflictAfter = (text: string) => explain('lost', [[1, 2, 'n1:1', 'db:5', text]]).explainer.describeConflict(pair);
+  const conflictAfter = (text: string) =>
+    explain('lost', [[1, 2, 'n1:1', 'db:5', text]]).explainer.describeConflict(pair);
   expect(conflictAfter('INSERT 3')).not.toBe('');
   expect(conflictAfter('INSERT '.padEnd(200, 'x'))).toBe('');
 });

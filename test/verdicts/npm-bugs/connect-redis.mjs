@@ -8,7 +8,9 @@ export default defineSystem({
     logout: (node) => ({
       login: async () => {
         const { status, cookie } = await node.request('POST', '/login');
-        if (status !== 200) throw new Error('no login');
+        if (status !== 200) {
+          throw new Error('no login');
+        }
         return cookie;
       },
       visit: (cookie) => node.post('/visit', {}, { cookie }),
