@@ -122,6 +122,7 @@ function transportOptions(options: ConnectionOptions): object {
 function adoptSocket(context: TlsContext, socket: TLSSocket, transport: SimSocket | null): void {
   const { simProcess, timers, sessions } = context;
   attachTransport(socket, transport, timers);
+  destroyOnTransportError(socket, transport);
   if (transport !== null && simProcess.machine.trace) {
     tracePlaintext(socket, transport);
   }
@@ -131,6 +132,21 @@ function adoptSocket(context: TlsContext, socket: TLSSocket, transport: SimSocke
   // Disallow the TLS socket's `connect` method, because it would reach the real network.
   Object.assign(socket, { connect: stubFunction('tls.TLSSocket.connect') });
   socket.on('session', (session) => sessions.push(session));
+}
+
+/**
+ * Node only emits the errors of an underlying stream, whereas those of a real socket destroy the
+ * TLS socket. Drivers tell the difference by the argument of `close`, to decide on reconnecting.
+ */
+function destroyOnTransportError(socket: TLSSocket, transport: SimSocket | null): void {
+  const { emit } = socket;
+  socket.emit = (name: string | symbol, ...args: readonly unknown[]): boolean => {
+    if (name === 'error' && !socket.destroyed && transport?.errored && args[0] === transport.errored) {
+      socket.destroy(transport.errored);
+      return true;
+    }
+    return Reflect.apply(emit, socket, [name, ...args]);
+  };
 }
 
 /**
