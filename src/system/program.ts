@@ -4,7 +4,8 @@ import { present } from '../base/assert.ts';
 import { getOrCreate } from '../base/multimap.ts';
 import {
   type ClusterInfo,
-  dependenciesOf, existingNodesOf,
+  dependenciesOf,
+  existingNodesOf,
   type NodeDescriptor,
   programOf,
   type SystemDefinition,

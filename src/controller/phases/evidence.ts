@@ -16,7 +16,11 @@ export async function collectEvidence(run: Run): Promise<void> {
   // failure, so it does not list what it left untested.
   if (run.ending.kind !== 'cut-off') {
     const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
-    const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning), ...skippedPreparations(cluster.system, cluster.backend)];
+    const skipped = [
+      ...cluster.skippedFaults,
+      ...unknownHosts.map(unknownHostWarning),
+      ...skippedPreparations(cluster.system, cluster.backend),
+    ];
     if (skipped.length > 0) {
       recordEvent(record, 'not-tried', skipped);
     }

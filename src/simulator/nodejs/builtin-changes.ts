@@ -15,6 +15,7 @@ import { EventEmitter } from 'node:events';
 import { ClientRequest, IncomingMessage, OutgoingMessage } from 'node:http';
 import { Duplex, Readable, Stream, Writable } from 'node:stream';
 import { getOrCreate } from '../../base/multimap.ts';
+import { AddedProperty } from './added-property.ts';
 
 // The global functions are patched below, and programs may replace them.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect;
@@ -46,6 +47,11 @@ interface TrackedProperty extends Property {
   own: Descriptor | null;
 }
 
+/** The changes that are in effect, or null while the harness is running. */
+let applied: BuiltinChanges | null = null;
+/** The properties that live processes have added. Replaced ones are each process's `#tracked`. */
+let addedProperties: AddedProperty<BuiltinChanges>[] = [];
+
 /** The changes of one process. Calls of `apply` and `undo` must alternate. */
 export class BuiltinChanges {
   /** The built-in objects that the process has tried to freeze or seal. */
@@ -57,8 +63,28 @@ export class BuiltinChanges {
   ];
   /** The objects that this turn compares, with the properties that they had. */
   readonly #snapshots = new Map<object, Map<PropertyKey, Descriptor>>();
+  readonly #isProgram: boolean;
+  #hasEnded = false;
+
+  /**
+   * Only a program pays for hiding what others have added from the operator `in`. For the rest,
+   * such as clients and databases, those properties are merely undefined.
+   */
+  constructor({ isProgram }: { readonly isProgram: boolean }) {
+    this.#isProgram = isProgram;
+  }
 
   apply(): void {
+    applied = this;
+    for (const property of addedProperties) {
+      if (this.#snapshots.has(property.owner)) {
+        property.showOriginal(this);
+      } else if (property.isDefinedBy(this)) {
+        property.showAccessor();
+      } else if (this.#isProgram) {
+        property.hide();
+      }
+    }
     for (const property of this.#tracked) {
       property.shared = getOwnPropertyDescriptor(property.owner, property.key);
       if (property.own !== null) {
@@ -68,13 +94,27 @@ export class BuiltinChanges {
   }
 
   undo(): void {
-    for (let index = this.#tracked.length - 1; index >= 0; index--) {
-      const property = this.#tracked[index]!;
+    applied = null;
+    for (const property of addedProperties) {
+      property.save(this);
+    }
+    for (const property of this.#tracked) {
       const actual = getOwnPropertyDescriptor(property.owner, property.key);
       property.own = isSame(actual, property.shared) ? null : actual;
       if (property.own !== null) {
         write(property, property.shared);
       }
+    }
+    if (this.#hasEnded) {
+      this.end();
+    }
+  }
+
+  /** Call this when the process ends, which may be in the middle of its turn. */
+  end(): void {
+    this.#hasEnded = true;
+    if (applied !== this) {
+      addedProperties = addedProperties.filter((property) => !property.release(this));
     }
   }
 
@@ -93,6 +133,9 @@ export class BuiltinChanges {
   /** Makes all changes to `owner` in the rest of this turn the process's own. */
   watch(owner: object): void {
     getOrCreate(this.#snapshots, owner, () => {
+      for (const property of addedProperties.filter((each) => each.owner === owner)) {
+        property.showOriginal(this);
+      }
       const snapshot = new Map<PropertyKey, Descriptor>();
       for (const key of ownKeys(owner)) {
         snapshot.set(key, getOwnPropertyDescriptor(owner, key));
@@ -120,10 +163,24 @@ export class BuiltinChanges {
   }
 
   #track(owner: object, key: PropertyKey, shared: Descriptor): void {
-    if (!this.#tracked.some((property) => property.owner === owner && property.key === key)) {
+    const matches = (property: Property): boolean => property.owner === owner && property.key === key;
+    if (this.#tracked.some(matches)) {
+      return;
+    }
+    if (shared === undefined && !addedProperties.some(matches)) {
+      addedProperties.push(new AddedProperty(owner, key, getApplied));
+    }
+    const added = addedProperties.find(matches);
+    if (added === undefined) {
       this.#tracked.push({ owner, key, shared, own: null });
+    } else {
+      added.retain(this);
     }
   }
+}
+
+function getApplied(): BuiltinChanges | null {
+  return applied;
 }
 
 function write({ owner, key }: Property, descriptor: Descriptor): void {

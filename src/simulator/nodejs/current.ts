@@ -24,7 +24,11 @@ export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
 interface CurrentProcess {
   readonly name: string;
   readonly env: NodeJS.ProcessEnv;
-  readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop; readonly warn?: ((message: string) => void) | undefined };
+  readonly machine: {
+    readonly clock: Clock;
+    readonly eventLoop: EventLoop;
+    readonly warn?: ((message: string) => void) | undefined;
+  };
   readonly builtinChanges: BuiltinChanges;
   readonly random: Random;
   readonly globals: Readonly<Record<string, unknown>> | null;
@@ -391,7 +395,11 @@ function patchFile(): void {
   const patched = new Proxy(buffer.File, {
     construct: (real, args, newTarget) => {
       const [parts, name, options] = args;
-      const dated = [parts, name, { type: options?.type, endings: options?.endings, lastModified: options?.lastModified ?? Date.now() }];
+      const dated = [
+        parts,
+        name,
+        { type: options?.type, endings: options?.endings, lastModified: options?.lastModified ?? Date.now() },
+      ];
       return Reflect.construct(real, current === null || args.length < 2 ? args : dated, newTarget);
     },
   });

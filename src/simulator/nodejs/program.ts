@@ -48,6 +48,7 @@ export class Program {
       project: folder,
       start,
       exitsWhenIdle: options.exitsWhenIdle ?? false,
+      isProgram: options.environment !== null,
     });
 
     // Build what the program sees of Node: `process`, the built-in modules and the globals.

@@ -69,6 +69,8 @@ interface SimProcessOptions {
   readonly start: number;
   /** Whether the process exits once it has nothing left to wait for, as Node.js does. */
   readonly exitsWhenIdle: boolean;
+  /** False if the process runs the module that defines a system. */
+  readonly isProgram: boolean;
 }
 
 /**
@@ -85,7 +87,7 @@ export class SimProcess {
    * incoming connection.
    */
   readonly asyncResource = new AsyncResource('PROCESS');
-  readonly builtinChanges = new BuiltinChanges();
+  readonly builtinChanges: BuiltinChanges;
   isDead = false;
   /** A program's environment variables. They decide its time zone and locale. */
   readonly env: NodeJS.ProcessEnv = {};
@@ -138,7 +140,7 @@ export class SimProcess {
   /** How far busy waits have moved `readClockNs` ahead of virtual time. */
   #busyNs = 0;
 
-  constructor(machine: ProgramMachine, { project, start, exitsWhenIdle }: SimProcessOptions) {
+  constructor(machine: ProgramMachine, { project, start, exitsWhenIdle, isProgram }: SimProcessOptions) {
     this.name = machine.node;
     this.machine = machine;
     this.cwd = project;
@@ -150,11 +152,13 @@ export class SimProcess {
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);
+    this.builtinChanges = new BuiltinChanges({ isProgram });
 
     installPatches();
     machine.eventLoop.wrapEvents((event) => enterProcess(this, event));
     machine.eventLoop.onEnd(() => {
       this.isDead = true;
+      this.builtinChanges.end();
       restoreTimeZone();
       // Close the HTTP parsers in a later turn of the real event loop, because the current event
       // may still be using them.

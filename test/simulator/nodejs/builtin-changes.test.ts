@@ -5,11 +5,14 @@ import { runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
 /** Runs a program on `a` and `b`, and restarts `a` after a second. Returns the sorted output. */
 function runOnTwo(source: string, files = {}): Promise<string[]> {
-  const main = `const me = process.env.HOSTNAME + process.pid; ${source}`;
+  const main = `const me = process.env.HOSTNAME + process.pid; setTimeout(() => process.exit(), 2000); ${source}`;
   return withProgramFiles({ 'main.cjs': main, ...files }, async (folder) => {
     const file = join(folder, 'main.cjs');
     const lines = await runSimulated({ a: file, b: file }, { endsMs: { a: [1000, 'crash'] } });
-    return lines.map((line) => line.replace(/^.*?: /, '')).sort();
+    return lines
+      .filter((line) => !line.includes('process.exit was called'))
+      .map((line) => line.replace(/^.*?: /, ''))
+      .sort();
   });
 }
 
@@ -35,6 +38,15 @@ it.each([
   expect([1n, [], Date, new Error(), '', JSON].filter((value) => 'mark' in Object(value))).toEqual([]);
 });
 
+it('lets a process shadow, reassign and delete what it has added, in later turns', async () => {
+  const source = `const proto = Map.prototype, shadowing = new Map(), seen = [];
+    proto.mark = 'first';
+    setTimeout(() => { shadowing.mark = 'own'; proto.mark = me; }, 10);
+    setTimeout(() => { seen.push(new Map().mark, shadowing.mark); delete proto.mark; }, 20);
+    setTimeout(() => console.log(...seen, 'mark' in proto), 30);`;
+  expect(await runOnTwo(source)).toEqual(boots.map((boot) => `${boot} own false`));
+});
+
 it('undoes replacements and deletions, and freezes no built-in object', async () => {
   const source = `const { toJSON } = Date.prototype, hadBlink = 'blink' in String.prototype;
     Date.prototype.toJSON = function () { return me + ' ' + toJSON.call(this).slice(0, 4); };
@@ -57,9 +69,8 @@ it("keeps diagnostics channels in one process and one boot, also Node's own", as
       dc.channel('own').publish(me);
       dc.tracingChannel('work').traceSync(() => http.get('http://localhost/' + me).end(), { by: me });
     }, 10);
-    setTimeout(() => { console.log(seen.join(' ')); if (me !== 'a101') process.exit(); }, 100);`;
-  const lines = (await runOnTwo(source)).filter((line) => !line.startsWith('ended'));
-  expect(lines).toEqual(boots.map((boot) => `${boot} false own ${boot} ${boot} /${boot}`));
+    setTimeout(() => console.log(seen.join(' ')), 100);`;
+  expect(await runOnTwo(source)).toEqual(boots.map((boot) => `${boot} false own ${boot} ${boot} /${boot}`));
   expect(hasSubscribers('http.server.request.start')).toBe(false);
 });
 

@@ -22,7 +22,9 @@ export function createDiagnosticsChannelModule(simProcess: SimProcess): ModuleEx
     subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
     tracingChannel: (from: unknown) =>
-      diagnostics.tracingChannel((typeof from === 'string' ? channelsOf(from) : from) as TracingChannelCollection<unknown, object>),
+      diagnostics.tracingChannel(
+        (typeof from === 'string' ? channelsOf(from) : from) as TracingChannelCollection<unknown, object>,
+      ),
   });
 }
 

@@ -52,7 +52,13 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
     lookup,
     lookupService,
     Resolver: createResolverClass(queries),
-    promises: { ...promises, ...servers, lookup: lookupPromise, lookupService: lookupServicePromise, Resolver: createResolverClass(promises) },
+    promises: {
+      ...promises,
+      ...servers,
+      lookup: lookupPromise,
+      lookupService: lookupServicePromise,
+      Resolver: createResolverClass(promises),
+    },
   });
 }
 
@@ -126,7 +132,9 @@ function createLookupService(simProcess: SimProcess) {
 
   const lookupServicePromise = (address: string, port: number): Promise<unknown> =>
     new Promise((resolve, reject) => {
-      lookupService(address, port, (error, hostname, service) => (error ? reject(error) : resolve({ hostname, service })));
+      lookupService(address, port, (error, hostname, service) =>
+        error ? reject(error) : resolve({ hostname, service }),
+      );
     });
   Object.defineProperty(lookupService, promisify.custom, { value: lookupServicePromise });
   return { lookupService, lookupServicePromise };

@@ -39,13 +39,19 @@ export async function negotiates() {
 
 export async function rejectsCertificates() {
   for (const options of [{ ca: undefined }, { servername: 'other.test' }]) {
-    await visit(tls.createServer(proof, (socket) => socket.on('error', () => {}).resume()), options);
+    await visit(
+      tls.createServer(proof, (socket) => socket.on('error', () => {}).resume()),
+      options,
+    );
   }
 }
 
 export async function rejectsVersions() {
   const server = tls.createServer({ ...proof, minVersion: 'TLSv1.3' });
-  await visit(server.on('tlsClientError', ({ code }) => say('server', code)), { maxVersion: 'TLSv1.2' });
+  await visit(
+    server.on('tlsClientError', ({ code }) => say('server', code)),
+    { maxVersion: 'TLSv1.2' },
+  );
 }
 
 export async function meetsPlainText() {
@@ -66,7 +72,9 @@ export async function isResetLater() {
   server.on('connection', (socket) => {
     transport = socket;
   });
-  await visit(server, {}, (client) => client.resume().once('secureConnect', () => wait(30).then(() => client.write('x'))));
+  await visit(server, {}, (client) =>
+    client.resume().once('secureConnect', () => wait(30).then(() => client.write('x'))),
+  );
 }
 
 export async function isRefused() {
@@ -106,7 +114,10 @@ export async function reusesConnections() {
   const options = { ...trust, port: await listen(server), agent: new https.Agent({ keepAlive: true }) };
   for (const path of ['/a', '/b', '/cut', '/c']) {
     const request = https.get({ ...options, path });
-    const outcome = await once(request, 'response').then(([response]) => readAll(response), (error) => error);
+    const outcome = await once(request, 'response').then(
+      ([response]) => readAll(response),
+      (error) => error,
+    );
     say('client', outcome, request.reusedSocket);
     await wait(5);
   }
