@@ -21,6 +21,8 @@ export type ApiEvent =
     } & RunProgress)
   /** A run has ended, and its folder is complete. */
   | { readonly type: 'run'; readonly result: RunResult }
+  /** Sent once per second until the first run of a swarm ends. */
+  | { readonly type: 'swarm-start'; readonly elapsedMs: number }
   /** A run of a swarm has ended. `failure` is that run if it was invalid or had no verdict. */
   | { readonly type: 'swarm'; readonly counts: SwarmCounts; readonly failure: SwarmRunResult | null }
   /** A smaller failing run was found. */

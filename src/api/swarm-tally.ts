@@ -1,3 +1,5 @@
+import { mergeErrors } from '../checker/health/failed-requests.ts';
+import type { ErrorGroup, OutcomeCounts } from '../checker/verdict.ts';
 import { describeServers } from '../controller/spec/servers.ts';
 import type { NemesisSpec } from '../nemesis/spec.ts';
 import { type SituationCount, situationKey } from '../search/swarm/situations.ts';
@@ -14,6 +16,11 @@ export interface SwarmWarning {
   readonly seed: number;
   /** The kind of fault that had no effect. Set only for warnings about ineffective faults. */
   readonly ineffectiveFault?: string;
+}
+
+/** An error, with its count in all runs and the lowest seed that shows it. */
+export interface SwarmError extends ErrorGroup {
+  readonly seed: number;
 }
 
 export interface SwarmCounts {
@@ -44,12 +51,17 @@ export interface SwarmCounts {
   readonly coverage: Readonly<Record<string, number>>;
 }
 
+/** Messages with random words never repeat, and would fill the memory of a long swarm. */
+const maxErrorGroups = 1000;
+
 /** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
   /** The kinds of server that the runs used, such as `db: installed`. */
   readonly servers = new Set<string>();
   readonly situations = new Map<string, SituationCount>();
+  readonly outcomes: OutcomeCounts = { ok: 0, fail: 0, info: 0 };
+  errors: readonly SwarmError[] = [];
   readonly #requested: number;
   readonly #startMs = Date.now();
   /** When the last run ended. Time spent shrinking afterwards is not counted. */
@@ -85,6 +97,7 @@ export class SwarmTally {
       this.notValid.push(run);
     }
     this.#addWarnings(run);
+    this.#addOperations(run);
 
     if (options.scenario !== undefined) {
       this.#scenarios.set(options.scenario, (this.#scenarios.get(options.scenario) ?? 0) + 1);
@@ -104,6 +117,14 @@ export class SwarmTally {
     for (const state of run.reachedStates) {
       this.#coverage.set(state, (this.#coverage.get(state) ?? 0) + 1);
     }
+  }
+
+  #addOperations({ options: { seed }, outcomes, errors = [] }: SwarmRun): void {
+    for (const outcome of ['ok', 'fail', 'info'] as const) {
+      this.outcomes[outcome] += outcomes?.[outcome] ?? 0;
+    }
+    const all = [...this.errors, ...errors.map((error) => ({ ...error, seed }))];
+    this.errors = mergeErrors(all.sort((a, b) => a.seed - b.seed)).slice(0, maxErrorGroups);
   }
 
   #addWarnings({ options, warnings = [], faultKinds = {} }: SwarmRun): void {

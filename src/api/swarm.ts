@@ -3,6 +3,7 @@
 
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
+import type { OutcomeCounts } from '../checker/verdict.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
 import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
@@ -19,7 +20,7 @@ import type { ReportedRunRequest } from './reported-run.ts';
 import type { CheckedRun, RunResult, SwarmRunResult } from './run-result.ts';
 import { type RunShrinkResult, shrinkRun } from './shrink/run.ts';
 import { errorToJson, exitStatus, mergeStatuses } from './status.ts';
-import { type SwarmCounts, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
+import { type SwarmCounts, type SwarmError, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
 
 interface SwarmOptions extends Pick<ReportedRunRequest, 'configured'> {
   readonly request: RunRequest;
@@ -44,6 +45,9 @@ export interface SwarmResult extends SwarmCounts {
   /** The seeds of the runs that are unknown only because their faults never affect this system. */
   readonly excusedSeeds: readonly number[];
   readonly warnings: readonly SwarmWarning[];
+  /** The operations of all runs by outcome, and their errors, the most frequent first. */
+  readonly outcomes: OutcomeCounts;
+  readonly errors: readonly SwarmError[];
   /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
   readonly servers: readonly string[];
   /** The rare states that the system defines. `coverage` has their counts. */
@@ -69,7 +73,10 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const { interrupt, emit } = context;
   const rareStates = request.system.definition.observer?.rareStates ?? [];
   const tally = new SwarmTally(count, rareStates, request.nemeses);
+  const startMs = Date.now();
+  const startTimer = setInterval(() => emit({ type: 'swarm-start', elapsedMs: Date.now() - startMs }), 1000);
   const onRun = (run: SwarmRun): void => {
+    clearInterval(startTimer);
     tally.add(run);
     emit({ type: 'swarm', counts: tally.counts(), failure: isFailure(run) ? resultOf(run, [], options) : null });
   };
@@ -84,7 +91,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     interrupt,
     onRun,
     onVerified: () => tally.addVerified(),
-  });
+  }).finally(() => clearInterval(startTimer));
   const interrupted = interrupt.requested;
 
   const runs = await storeExamples(options, tally.notValid, context);
@@ -103,6 +110,8 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     unknownReason: tally.unknownReason(),
     excusedSeeds: tally.excusedSeeds(),
     warnings: tally.warnings(),
+    outcomes: tally.outcomes,
+    errors: tally.errors,
     servers: [...tally.servers],
     rareStates,
     situations: [...tally.situations.keys()].sort().map((key) => tally.situations.get(key)!),

@@ -83,6 +83,7 @@ export {
 export {
   type Anomaly,
   type CheckerResult,
+  type ErrorGroup,
   type FaultRecord,
   type Finding,
   type HardCaseRecord,

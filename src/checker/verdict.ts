@@ -240,6 +240,15 @@ export interface HistoryStats extends Readonly<OutcomeCounts> {
   readonly older?: number;
 }
 
+/** The operations that ended in the same error. */
+export interface ErrorGroup {
+  /** The client's error and the one that the service logged, with `#` in place of numbers. */
+  readonly message: string;
+  /** In a simulation, the line of the user's code behind a 5xx, such as `src/db.ts:12`. */
+  readonly source?: string | undefined;
+  readonly count: number;
+}
+
 /** The contents of `results.json`. */
 export interface Results {
   readonly valid: Validity;
@@ -252,6 +261,8 @@ export interface Results {
   /** Absent if the run played none. */
   readonly hardCases?: readonly HardCaseRecord[] | undefined;
   readonly outages: readonly Outage[];
+  /** The errors of a service, explained or not, the most frequent first. Absent for others. */
+  readonly errors?: readonly ErrorGroup[] | undefined;
   /**
    * Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the
    * cluster lacks. Absent for imported histories.

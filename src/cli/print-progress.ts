@@ -53,6 +53,8 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         phase = '';
         ended = event.result;
         return printRunError(terminal, ended);
+      case 'swarm-start':
+        return terminal.setStatus(`starting ${Math.round(event.elapsedMs / 1000)} s: the first runs load the code`);
       case 'swarm':
         isSwarm = true;
         return terminal.setStatus(describeCounts(event.counts));

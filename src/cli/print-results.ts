@@ -8,15 +8,25 @@ import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { plural } from '../base/format.ts';
+import { describeOutcomes } from '../checker/figures.ts';
 import { abbreviate, type Validity } from '../checker/verdict.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatCoverage } from '../nightly/report/coverage-section.ts';
 import { formatFailedRuns, formatRate, otherSymptoms } from '../nightly/report/format.ts';
+import { bySymptom, groupBySymptoms } from '../nightly/symptoms.ts';
 import { describeNotTested } from '../report/digest.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun, printScenario } from './print-run.ts';
-import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
+import {
+  errorNotes,
+  headlineOf,
+  type Note,
+  printNotes,
+  printReportPath,
+  printResults,
+  printVerbatim,
+} from './print-verdict.ts';
 import type { Terminal } from './terminal.ts';
 
 export function printRuns(terminal: Terminal, result: RunsResult): void {
@@ -102,6 +112,7 @@ function swarmNotes(swarm: SwarmResult): Note[] {
   if (scenarios.length > 0) {
     notes.push(['scenarios', scenarios.join(', ')]);
   }
+  notes.push(['operations', describeOutcomes(swarm.outcomes)], ...errorNotes(swarm.errors));
 
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   if (unknown.length > 0) {
@@ -121,12 +132,16 @@ function swarmNotes(swarm: SwarmResult): Note[] {
 }
 
 function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, notValid, runs }: SwarmResult): void {
-  // One failure is shown in full, if possible a stored one, which has a report. The others get a
-  // line each.
+  // One failure is shown in full, if possible a stored one, which has a report. Invalid runs get a
+  // line for each cause, and the others a line each.
   const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
   const stored = runs.find((run) => run.status === status && 'folder' in run && run.error === undefined);
   const shown = stored ?? failures.find(({ valid }) => valid === false) ?? failures[0];
-  for (const run of failures.filter(({ seed }) => seed !== shown?.seed)) {
+  const invalid = failures.filter(({ valid }) => valid === false).sort((a, b) => a.seed - b.seed);
+  if (invalid.some(({ seed }) => seed !== shown?.seed)) {
+    printFailureGroups(terminal, invalid);
+  }
+  for (const run of failures.filter(({ seed, valid }) => seed !== shown?.seed && valid !== false)) {
     terminal.printRow(shownVerdict(run), `seed ${run.seed}`, run.summary);
   }
   if (shown === undefined) {
@@ -144,6 +159,22 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
     const runNumber = ((shown.seed - firstSeed) >>> 0) + 1;
     const shrinkNotes = shrunk === null ? [] : describeShrinking(shrunk, '--shrink');
     printRun(terminal, shrunk?.run ?? shown, [['failed', `run ${runNumber}, with seed ${shown.seed}`], ...shrinkNotes]);
+  }
+}
+
+function printFailureGroups(terminal: Terminal, invalid: readonly SwarmRunResult[]): void {
+  const seedsOf = (runs: readonly SwarmRunResult[]): string =>
+    `${runs.length === 1 ? 'seed' : 'seeds'} ${abbreviate(runs, maxPrintedSeeds, ({ seed }) => String(seed)).join(', ')}`;
+
+  for (const group of groupBySymptoms(invalid)) {
+    const example = group[0]!;
+    terminal.printRow(false, `seed ${example.seed}`, example.summary);
+    if (group.length > 1) {
+      const symptoms = bySymptom(group).map(
+        ([name, runs]) => `${plural(runs.length, 'run')} (${seedsOf(runs)}): ${name}`,
+      );
+      printNotes(terminal, [['seen in', symptoms.join('\n')]]);
+    }
   }
 }
 

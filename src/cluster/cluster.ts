@@ -19,7 +19,7 @@ import type {
 } from '../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
-import type { ExitCause, MachineLoadValue, NodeConnection } from '../history/event-values.ts';
+import type { ExitCause, MachineLoadValue, NodeConnection, ShutdownValue } from '../history/event-values.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
@@ -450,6 +450,8 @@ export interface Cluster {
 
   /** Calls the listener once for each node exit that is not explained by a fault. */
   onCrash(listener: (crash: NodeCrash) => void): void;
+  /** Calls the listener when a simulated program with an HTTP server has exited after SIGTERM. */
+  onShutdown?(listener: (shutdown: ShutdownValue) => void): void;
   /**
    * Calls the listener once for each protocol rule that the nodes violate. Null if node state
    * cannot be observed.

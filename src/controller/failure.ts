@@ -20,9 +20,12 @@ export function failureOf({ anomalies }: Pick<Results, 'anomalies'>): Anomaly | 
 
 /**
  * A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the
- * last line of output with numbers masked.
+ * last line of output with numbers masked. An unexplained error has its message.
  */
 export function failureName({ kind, details }: Anomaly): string {
+  if (kind === 'unexplained-error') {
+    return `${kind}: ${details?.['error']}`;
+  }
   if (kind !== 'node-crash') {
     return kind;
   }
@@ -33,7 +36,7 @@ export function failureName({ kind, details }: Anomaly): string {
 export function summarizeFindings({ findings, anomalies }: Pick<Results, 'findings' | 'anomalies'>): FindingSummary[] {
   return findings.map(({ kind, title, anomalies: [index = -1] }) => {
     const example = anomalies[index];
-    if (example?.kind !== 'node-crash') {
+    if (example?.kind !== 'node-crash' && example?.kind !== 'unexplained-error') {
       return { name: familyOf(kind) ?? kind, title };
     }
     // The data that an error quotes differs from run to run.

@@ -201,6 +201,7 @@ export class Run {
       node,
       timeoutMs,
       requests,
+      isService: this.options.system.service !== undefined,
       lostMs: () => this.machine.lostMs,
       open: () => clientFactory(testedNode, plan),
       isStarting: () => startingClients.has(testedNode),

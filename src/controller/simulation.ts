@@ -7,6 +7,7 @@ import type { Range } from '../base/duration.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { DelayDistribution } from '../base/ports/conditions.ts';
 import { reseedableRandom } from '../base/random.ts';
+import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { Results } from '../checker/verdict.ts';
 import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';
 import type { Operation } from '../history/operation.ts';
@@ -108,8 +109,8 @@ export interface Reseed {
  */
 export async function simulateRun(options: RunSpec, simulation: SimulationOptions = {}): Promise<SimulatedRun> {
   return withRunSecrets(options, simulation, async () => {
-    const { output, unredacted } = await simulate(options, simulation);
-    const results = checkRun(options, unredacted, { workload: simulation.workload });
+    const { output, unredacted, serverErrors } = await simulate(options, simulation);
+    const results = checkRun(options, unredacted, { workload: simulation.workload, serverErrors });
     return { ...output, results: redactResults(options, results) };
   });
 }
@@ -126,7 +127,11 @@ export async function simulateUnchecked(
 async function simulate(
   options: RunSpec,
   { scriptedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions,
-): Promise<{ readonly output: SimulationOutput; readonly unredacted: readonly Operation[] }> {
+): Promise<{
+  readonly output: SimulationOutput;
+  readonly unredacted: readonly Operation[];
+  readonly serverErrors: ServerErrors;
+}> {
   const random = reseedableRandom(options.seed);
   const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
   const { clock } = cluster;
@@ -135,7 +140,9 @@ async function simulate(
   const hash = createHash('sha256');
   const sink = { append: (line: string) => void hash.update(line), close: () => {} };
   let writer: HistoryWriter | null = null;
-  const onStart = ({ originNs }: RunStart): void => {
+  let originNs = 0;
+  const onStart = (start: RunStart): void => {
+    originNs = start.originNs;
     writer = new HistoryWriter(sink, clock, originNs, operationRedactor(options));
     if (reseed !== undefined) {
       clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
@@ -169,7 +176,7 @@ async function simulate(
       eventCount: clock.eventCount(),
       reachedStates: cluster.reachedStates(),
     };
-    return { output, unredacted: history?.operations ?? [] };
+    return { output, unredacted: history?.operations ?? [], serverErrors: cluster.serverErrors(originNs) };
   } finally {
     // If the run failed, operations may still complete while the nodes shut down. Do not record
     // them.

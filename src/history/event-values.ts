@@ -51,6 +51,20 @@ export const nodeCrash = v.object({
 });
 export type NodeCrashValue = ValueOf<typeof nodeCrash>;
 
+export const shutdown = v.object({
+  node: v.string(),
+  /** The time since SIGTERM. */
+  durationNs: v.number(),
+  /** Whether the program closed the clients' server after the signal. */
+  closedServer: v.boolean(),
+  wasKilled: v.boolean(),
+  /** If it was killed, what had kept it alive, such as `1 timer`. */
+  handles: strings,
+  /** When it had accepted each request that it left unanswered, relative to the signal. */
+  unansweredNs: v.array(v.number()),
+});
+export type ShutdownValue = ValueOf<typeof shutdown>;
+
 export const nodeRole = v.object({
   node: v.string(),
   /** `silent` means that the node is not responding. */

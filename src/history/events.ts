@@ -33,6 +33,8 @@ const eventSchemas = {
   'machine-load': values.machineLoad,
   /** A node exited, and no fault was the cause. */
   'node-crash': values.nodeCrash,
+  /** A simulated service's node exited after SIGTERM. */
+  shutdown: values.shutdown,
   /** A node violated one of Raft's invariants for the first time. */
   'broken-rule': values.brokenRule,
   /** A database driver raised an error outside any operation. */

@@ -13,10 +13,12 @@ import type { PastNightly, RunSummary } from './nightly-record.ts';
 import { recentNightlyCount } from './recent-nightlies.ts';
 import type { TestCase } from './scheduler.ts';
 
-interface Cluster {
+type FailedRun = Pick<RunSummary, 'anomalies' | 'findings'>;
+
+interface Cluster<Run> {
   /** The index of its symptoms in `evidenceOf`. The lower, the closer they are to the cause. */
   readonly level: number;
-  runs: readonly RunSummary[];
+  runs: readonly Run[];
   readonly symptoms: ReadonlySet<string>;
   /** The fingerprint under which a recent nightly run reported it. Undefined if it is new. */
   readonly knownAs?: string | undefined;
@@ -26,7 +28,7 @@ interface Cluster {
 const livenessLevel = 3;
 
 /** The names of what a run shows, in levels from causes to consequences. */
-function evidenceOf({ anomalies, findings }: RunSummary): readonly (readonly string[])[] {
+function evidenceOf({ anomalies, findings }: FailedRun): readonly (readonly string[])[] {
   const rules = anomalies.map(({ kind }) => kind).filter(isProtocolRule);
   const names = findings.map(({ name }) => name);
   return [
@@ -38,18 +40,18 @@ function evidenceOf({ anomalies, findings }: RunSummary): readonly (readonly str
   ];
 }
 
-export function levelOf(run: RunSummary): number {
+export function levelOf(run: FailedRun): number {
   return evidenceOf(run).findIndex((names) => names.length > 0);
 }
 
 /** A failed run has at least one symptom. The first is its main one. */
-export function symptomsOf(run: RunSummary): readonly string[] {
+export function symptomsOf(run: FailedRun): readonly string[] {
   return evidenceOf(run)[levelOf(run)]!;
 }
 
 /** Divides runs by their main symptom, the most frequent first. */
-export function bySymptom(runs: readonly RunSummary[]): readonly (readonly [string, readonly RunSummary[]])[] {
-  const lists = new Map<string, RunSummary[]>();
+export function bySymptom<Run extends FailedRun>(runs: readonly Run[]): readonly (readonly [string, readonly Run[]])[] {
+  const lists = new Map<string, Run[]>();
   for (const run of runs) {
     addToList(lists, symptomsOf(run)[0]!, run);
   }
@@ -79,13 +81,13 @@ export function groupByCause(
   const recent = pastRuns.slice(-recentNightlyCount).flatMap(({ groups }) => groups);
   const others = [...bySystem].flatMap(([system, runs]) => {
     const known = recent.filter(({ fingerprint }) => fingerprint.startsWith(`${system}: `));
-    return joinClusters(clusterRuns(runs), known);
+    return groupBySymptoms(runs, known);
   });
   return [...others, ...planted.values()];
 }
 
-function clusterRuns(runs: readonly RunSummary[]): readonly Cluster[] {
-  let clusters: readonly Cluster[] = [];
+function clusterRuns<Run extends FailedRun>(runs: readonly Run[]): readonly Cluster<Run>[] {
+  let clusters: readonly Cluster<Run>[] = [];
   for (const [, alike] of bySymptom(runs)) {
     const symptoms = [...new Set(alike.flatMap(symptomsOf))];
     const overlapping = clusters.filter((cluster) => symptoms.some((name) => cluster.symptoms.has(name)));
@@ -98,9 +100,13 @@ function clusterRuns(runs: readonly RunSummary[]): readonly Cluster[] {
   return clusters;
 }
 
-function joinClusters(clusters: readonly Cluster[], known: PastNightly['groups']): readonly (readonly RunSummary[])[] {
-  const failures: Cluster[] = [];
-  for (const next of clusters.toSorted((a, b) => a.level - b.level || b.runs.length - a.runs.length)) {
+/** Groups the failed runs of one system. `known` has its failures in recent nightly runs. */
+export function groupBySymptoms<Run extends FailedRun>(
+  failed: readonly Run[],
+  known: PastNightly['groups'] = [],
+): readonly (readonly Run[])[] {
+  const failures: Cluster<Run>[] = [];
+  for (const next of clusterRuns(failed).toSorted((a, b) => a.level - b.level || b.runs.length - a.runs.length)) {
     const earlier = known.findLast(({ symptoms = [] }) => symptoms.some((name) => next.symptoms.has(name)));
     const cluster = { ...next, knownAs: earlier?.fingerprint };
     const explanation = findExplanation(cluster, failures);
@@ -118,11 +124,14 @@ function joinClusters(clusters: readonly Cluster[], known: PastNightly['groups']
  * symptom, or else a new failure with more direct evidence, since both began in the same nightly
  * run. So a known failure hides no symptom that it has never had.
  */
-function findExplanation({ level, symptoms, knownAs }: Cluster, failures: readonly Cluster[]): Cluster | undefined {
+function findExplanation<Run extends FailedRun>(
+  { level, symptoms, knownAs }: Cluster<Run>,
+  failures: readonly Cluster<Run>[],
+): Cluster<Run> | undefined {
   if (knownAs !== undefined) {
     return failures.find((failure) => failure.knownAs === knownAs);
   }
-  const showsSymptom = (run: RunSummary): boolean => evidenceOf(run)[level]!.some((name) => symptoms.has(name));
+  const showsSymptom = (run: Run): boolean => evidenceOf(run)[level]!.some((name) => symptoms.has(name));
   return (
     failures.find(({ runs }) => runs.some(showsSymptom)) ??
     failures.find((failure) => failure.knownAs === undefined && (failure.level < level || level >= livenessLevel))

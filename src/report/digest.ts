@@ -86,6 +86,8 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
   ['crashes', 'crashes'],
   ['progress', 'progress'],
   ['recovery', 'recovery'],
+  ['errors', 'errors'],
+  ['shutdowns', 'graceful shutdown'],
   ['logs', 'logs'],
   ['faults', null],
   ['guards', null],

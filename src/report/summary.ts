@@ -1,5 +1,6 @@
 import { formatCount, plural, truncateText } from '../base/format.ts';
 import { describeLatency, describeOperationCounts, describeThroughput } from '../checker/figures.ts';
+import { describeErrors } from '../checker/health/failed-requests.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeImpact, describeOutage } from '../checker/health/outages.ts';
 import { checkMarks, checkOutcome, type Results } from '../checker/verdict.ts';
@@ -28,6 +29,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     ...list('### Checks', checks(results)),
     ...faults(results),
     ...list('### Outages without a fault', outages(results)),
+    ...list('### Errors', describeErrors(results.errors).map(escapeMarkdown)),
     ...list('### Warnings', (results.warnings ?? []).map(escapeMarkdown)),
     ...list('### Not tested', (results.notTried ?? []).map(escapeMarkdown)),
     `### Run it again\n\n${codeBlock(test.command)}`,

@@ -20,6 +20,7 @@ import type { CrashOrigin } from '../checker/health/crashes.ts';
 import type { AppliedState, NodeStatus, SystemMember } from './node-status.ts';
 import type { SystemObserver } from './observer.ts';
 import type { Obstacles } from './obstacles.ts';
+import type { ServerLog } from './server-log.ts';
 import type { TestedNode } from './tested-node.ts';
 import type { SystemTuning } from './tuning.ts';
 import type { WorkloadClients } from './typed-clients.ts';
@@ -164,6 +165,15 @@ export interface SystemDefinition<Options extends string = string> {
   /** Patterns for lines that look like crash messages but are harmless. */
   readonly ignorePatterns?: readonly RegExp[];
   /**
+   * Patterns for the errors that a service may return without a fault, such as
+   * `/status 503.*could not serialize/`. They are matched against messages as summaries show them.
+   * Any other 5xx, lost connection or timeout that no fault explains makes a run invalid.
+   *
+   * A system is a service if it has no `status`, and either `dependencies`, or a `program` and one
+   * or two `nodes`. This field makes any system one, even if it is empty.
+   */
+  readonly expectedErrors?: readonly RegExp[];
+  /**
    * Invariants of the final state, keyed by a description such as `no seat has two owners`. They
    * are checked after the final reads, and again after the final restart. A check is repeated until
    * it finds no violation or `convergenceMs` has passed, so background work can finish.
@@ -256,9 +266,16 @@ export interface Dependency
   /**
    * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target
    * the dependency itself. Defaults to none, in which case faults only cut, slow or disrupt its
-   * connections. A worker defaults to all that affect a machine.
+   * connections. A worker defaults to all that affect a machine. `restart` means that it keeps its
+   * data through SIGTERM.
    */
   readonly survives?: readonly string[];
+  /**
+   * Declares that the nodes can do without this dependency, as with a cache:
+   * `{ ...redis(), optional: true }`. While it is down, paused or cut off, requests may fail only
+   * for `failoverMs`, or else 3 seconds. Swarms also erase its data, except that of `postgres()`.
+   */
+  readonly optional?: boolean;
   /**
    * Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits`
    * resets the connection instead, in simulations.
@@ -499,6 +516,19 @@ export function workersOf(system: SystemDefinition): readonly string[] {
   return [...dependenciesOf(system)].filter(([, dependency]) => isWorker(dependency)).map(([name]) => name);
 }
 
+export function optionalDependenciesOf(system: SystemDefinition): readonly string[] {
+  return [...dependenciesOf(system)].filter(([, { optional }]) => optional).map(([name]) => name);
+}
+
+/** Whether every error of a system needs an explanation. See `expectedErrors`. */
+export function isService(system: SystemDefinition): boolean {
+  const { expectedErrors, status, program, nodes = Infinity } = system;
+  if (expectedErrors !== undefined || optionalDependenciesOf(system).length > 0) {
+    return true;
+  }
+  return status === undefined && (dependenciesOf(system).size > 0 || (program !== undefined && nodes <= 2));
+}
+
 /** Whether the program on this machine is restarted after it has exited with an error. */
 export function isSupervised(system: Pick<SystemDefinition, 'restart' | 'dependencies'>, node: string): boolean {
   return system.restart !== undefined || dependenciesOf(system).get(node)?.intervalMs !== undefined;
@@ -674,6 +704,8 @@ export interface SimulatedMachine {
   readonly recordDump?: ((digests: DumpDigests) => void) | undefined;
   /** @hidden */
   readonly obstacles: Obstacles;
+  /** @hidden */
+  readonly serverLog?: ServerLog;
   /**
    * Reports an HTTP request from the host `peer`, such as `GET /a`, so that a hang can be found.
    * @hidden

@@ -163,6 +163,7 @@ export class TestedNode {
       throw new Refused(message, code);
     }
 
+    logged.status = outcome.value.status;
     logged.outcome = outcomeOfStatus(outcome.value.status);
     return read(outcome.value, `${request.method} ${request.path}`, logged);
   }
@@ -251,6 +252,7 @@ function toRequest(method: string, path: string, body: unknown, headers: ApiRequ
 export interface LoggedRequest {
   readonly method: ApiRequest['method'];
   outcome: 'unknown' | 'not-sent' | 'succeeded' | 'rejected';
+  status?: number;
 }
 
 /** The cluster functions that a `TestedNode` uses. */

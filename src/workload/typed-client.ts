@@ -29,6 +29,8 @@ export interface TypedClientDeps {
    * before each operation.
    */
   readonly requests?: LoggedRequest[];
+  /** Whether errors must name a 5xx status, because they are checked. */
+  readonly isService?: boolean;
 }
 
 /**
@@ -95,7 +97,7 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
         requests.length = 0;
         const target = { key: String(invocation.key), node };
         const { completion, leaderHint } = await toCompletion(() => call(client, invocation.value, target), requests);
-        settle(completion, leaderHint);
+        settle(deps.isService ? withStatus(completion, requests) : completion, leaderHint);
       };
 
       // Create the promise through the clock, so that virtual time does not advance until the
@@ -196,6 +198,16 @@ async function toCompletion(
     const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
     return { completion: { type: 'info', error: { ...error, message } } };
   }
+}
+
+/** A client that uses `node.request` throws errors of its own, which may omit the status. */
+function withStatus(completion: Completion, requests: readonly LoggedRequest[]): Completion {
+  const { type, error } = completion;
+  const status = requests.at(-1)?.status ?? 0;
+  if (type !== 'info' || error === undefined || status < 500 || error.message.includes(`status ${status}`)) {
+    return completion;
+  }
+  return { ...completion, error: { ...error, message: `${error.message} (status ${status})` } };
 }
 
 function toSuccess(result: unknown): Completion {

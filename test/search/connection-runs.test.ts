@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { resetFaults } from '../../src/base/ports/conditions.ts';
+import { redis } from '../../src/simulator/databases/redis.ts';
 import { root } from '../support/pages.ts';
 import { drawnSpecOf, nemesesIn, type TestRequest } from '../support/spec.ts';
 
@@ -62,6 +63,12 @@ describe('a swarm of a system with dependencies', () => {
       }
     }
   });
+});
+
+it('restarts a dependency with SIGTERM only if it keeps its data', () => {
+  const restart = 'kill:nodes=db:signal=term';
+  expect(faultsOf({ dependencies: { db: redis() } }, {}, 1, 15)).toContain(restart);
+  expect(faultsOf({ dependencies: { db: redis({ save: '' }) } }, {}, 1, 15)).not.toContain(restart);
 });
 
 it('resets and cuts the links between programs, but not those of the built-in node', () => {

@@ -156,6 +156,11 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
     expect(kinds(await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`))).toEqual(['assertion']);
   },
+  expectedErrors: async ({ probe }) => {
+    const failing = (pattern: string) => probe(`environment: () => ({ FAIL: '503' }), expectedErrors: [${pattern}]`);
+    expect(kinds(await failing('/status 503/'))).toEqual([]);
+    expect(kinds(await failing('/status 502/'))).toContain('unexplained-error');
+  },
   finalChecks: async ({ probe }) => {
     const checking = (check: string) =>
       probe(`${withDb('')}, convergenceMs: 1000, finalChecks: { 'all is well': ${check} }`);
@@ -362,6 +367,11 @@ export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   simulate: {
     sim: async ({ probe }) => expect(output(await probe(withDb(simulated)), 'db')).toContain('simulated'),
     docker: ({ probe }) => expectUsageError(probe(withDb(simulated)), 'its dependency db'),
+  },
+  optional: async ({ probe }) => {
+    const erase = '--nemesis kill:nodes=db:data=erase:at=0.5:for=0.5';
+    expect((await probe(withDb('optional: true'), erase)).json.faults).toMatchObject([{ effective: true }]);
+    await expectUsageError(probe(withDb(''), erase), 'optional: true');
   },
   acknowledgesCommit: {
     sim: async ({ probe }) => {

@@ -5,7 +5,7 @@ import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
 import { readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/store/run-folder.ts';
-import { readCrashOrigins, readNodeLogs } from '../../controller/store/stored-logs.ts';
+import { readCrashOrigins, readNodeLogs, readServerErrors } from '../../controller/store/stored-logs.ts';
 import { renderRunReport } from '../../report/write-report.ts';
 import { type CheckValues, checkerOptions, checkRequestOf } from './options.ts';
 
@@ -37,6 +37,7 @@ export async function checkFolder(
         ...request,
         workload: loaded?.definition,
         crashOrigins: readCrashOrigins(folder),
+        serverErrors: readServerErrors(folder),
       });
 
   // A run has no stored verdict if the harness died before checking it.

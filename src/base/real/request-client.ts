@@ -8,6 +8,7 @@ import {
   type ApiRequest,
   type ApiResponse,
   formatAddress,
+  idleConnectionNote,
   type RequestClient,
 } from '../ports/network.ts';
 
@@ -118,7 +119,11 @@ function startCall(
 
   // Only an error before the connection is established proves that the request was not sent.
   const hasConnected = watchConnection(httpRequest);
-  httpRequest.on('error', (error) => fail(hasConnected() ? connectionErrorCode(error) : 'connection-refused', error));
+  const wasIdle = watchIdleTime(httpRequest, clock);
+  httpRequest.on('error', (error) => {
+    const code = hasConnected() ? connectionErrorCode(error) : 'connection-refused';
+    fail(code, wasIdle() ? `${error.message} ${idleConnectionNote}` : error);
+  });
   httpRequest.on('response', (response) => {
     readBody(request.method, response, (outcome) => {
       if (outcome.ok) {
@@ -131,6 +136,20 @@ function startCall(
 
   httpRequest.end(body);
   return () => abort('connection-lost', 'the client was closed');
+}
+
+/** Keep-alive timeouts are a second or more, of which the latency of the network takes a part. */
+const minIdleNs = 0.9e9;
+const lastResponseNs = new WeakMap<Socket, number>();
+
+/** Returns a function that says whether the request reuses a connection that had been idle. */
+function watchIdleTime(request: http.ClientRequest, clock: Clock): () => boolean {
+  let wasIdle = false;
+  request.on('socket', (socket: Socket) => {
+    wasIdle = clock.nowNs() - (lastResponseNs.get(socket) ?? Infinity) >= minIdleNs;
+    request.on('response', () => lastResponseNs.set(socket, clock.nowNs()));
+  });
+  return () => wasIdle;
 }
 
 /** Returns a function that says whether the request's connection has been established. */

@@ -9,7 +9,7 @@ import type { SimNode } from './sim-node.ts';
  * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` has the history
  * time of its line n and, if known, the line of the user's code that printed it:
  * `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for each of the
- * node's crashes.
+ * node's crashes, and `errors.json` a `ServerError` for each of its 5xx responses.
  */
 export function collectSimNode(
   node: SimNode,
@@ -28,6 +28,10 @@ export function collectSimNode(
   write('stdout.origins.jsonl', origins.join(''));
   if (crashOrigins.length > 0) {
     write('crashes.json', JSON.stringify(crashOrigins));
+  }
+  const errors = node.serverErrors(originNs);
+  if (errors.length > 0) {
+    write('errors.json', JSON.stringify(errors));
   }
   write('trace.jsonl', node.wholeTrace());
 

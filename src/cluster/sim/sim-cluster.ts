@@ -15,8 +15,9 @@ import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base
 import { type Random, type ReseedableRandom, reseedableRandom } from '../../base/random.ts';
 import { isUserCode, parseStack } from '../../base/subprocess/call-stack.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
+import type { ServerErrors } from '../../checker/health/failed-requests.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
-import type { NodeConnection } from '../../history/event-values.ts';
+import type { NodeConnection, ShutdownValue } from '../../history/event-values.ts';
 import type { TransmissionKind } from '../../simulator/world/connection.ts';
 import { sampleDelayNs } from '../../simulator/world/delays.ts';
 import type { VirtualLink } from '../../simulator/world/link.ts';
@@ -154,6 +155,7 @@ export class SimCluster implements Cluster {
   readonly #addresses: Map<string, string>;
   readonly #freeAddresses = [...spareAddresses];
   readonly #crashListeners: ((crash: NodeCrash) => void)[] = [];
+  readonly #shutdownListeners: ((shutdown: ShutdownValue) => void)[] = [];
   readonly #monitor: ClusterMonitor | null;
   readonly #ruleListeners: ((violation: RuleViolation) => void)[] = [];
   readonly #stepListeners = new Set<(step: TriggerStep) => void>();
@@ -382,6 +384,14 @@ export class SimCluster implements Cluster {
 
   onCrash(listener: (crash: NodeCrash) => void): void {
     this.#crashListeners.push(listener);
+  }
+
+  onShutdown(listener: (shutdown: ShutdownValue) => void): void {
+    this.#shutdownListeners.push(listener);
+  }
+
+  serverErrors(originNs: number): ServerErrors {
+    return new Map([...this.#nodes].map(([name, node]) => [name, node.serverErrors(originNs)]));
   }
 
   onRuleViolation(listener: (violation: RuleViolation) => void): void {
@@ -741,6 +751,7 @@ export class SimCluster implements Cluster {
       onUnsupported: (error) => this.#handleUnsupported(name, error),
       onFaultsChanged: () => this.#onFaultsChanged(),
       onCrash: (crash) => this.#notify(this.#crashListeners, crash),
+      onShutdown: (shutdown) => this.#notify(this.#shutdownListeners, shutdown),
     };
 
     return new SimNode(program, this.#world.host(name), observers);

@@ -10,10 +10,13 @@ import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
+import type { ServerError } from '../../checker/health/failed-requests.ts';
+import type { ShutdownValue } from '../../history/event-values.ts';
 import type { HostPorts, MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterInfo, Dependency, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
+import { ServerLog } from '../../system/server-log.ts';
 import type { NodeCrash, NodeObservation, PendingWork } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
@@ -57,6 +60,7 @@ export interface Observers {
   readonly warn: (gap: string) => void;
   readonly recordDump?: SimulatedMachine['recordDump'];
   readonly onCrash: (crash: NodeCrash) => void;
+  readonly onShutdown: (shutdown: ShutdownValue) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
   readonly onFaultsChanged: () => void;
   readonly obstacles: Obstacles;
@@ -95,6 +99,8 @@ export class SimNode {
   /** Appends the last lines of the current process to the trace. */
   endTrace: (() => void) | null = null;
   #work: PendingWork[] = [];
+  readonly #serverErrors: ServerError[] = [];
+  #serverLog: ServerLog | null = null;
   #clockRate = 1;
   #startNs = 0;
   /** The size of the program's own trace file when its process started. */
@@ -225,6 +231,7 @@ export class SimNode {
     const { traceTime, monitor, onRareState } = this.#observers;
     const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
     const incarnation = this.startCount;
+    this.#serverLog = new ServerLog(() => this.#program.clock.nowNs(), this.#serverErrors);
     const exitIfCurrent = (error: Error, origin?: CrashOrigin): void => {
       if (this.startCount === incarnation) {
         this.exitWithError(error, origin);
@@ -262,6 +269,7 @@ export class SimNode {
           this.#watch({ request, isPending });
         }
       },
+      serverLog: this.#serverLog,
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#log(line),
       trace:
@@ -352,6 +360,7 @@ export class SimNode {
       done();
       return;
     }
+    this.#watchShutdown();
     this.#exitListeners.push(done);
     this.onFaultsChanged();
 
@@ -373,6 +382,32 @@ export class SimNode {
       const shutdown = clock.promise((resolve) => resolve(this.#shutdownHandler?.()));
       shutdown.then(() => onExit(null), onExit);
     });
+  }
+
+  /** Reports, when the process exits, what its HTTP server has done since this signal. */
+  #watchShutdown(): void {
+    const { nowNs, closedPorts, unanswered, describeHandles } = present(this.#serverLog, 'no process is running');
+    if (describeHandles === null) {
+      return;
+    }
+    const signalNs = nowNs();
+    closedPorts.clear();
+    this.#exitListeners.push(() => {
+      const wasKilled = this.exitReason === 'killed';
+      this.#observers.onShutdown({
+        node: this.name,
+        durationNs: nowNs() - signalNs,
+        closedServer: closedPorts.has(this.#program.system.port),
+        wasKilled,
+        handles: wasKilled ? describeHandles() : [],
+        unansweredNs: [...unanswered].map(({ acceptedNs }) => acceptedNs - signalNs),
+      });
+    });
+  }
+
+  /** The program's 5xx responses, with times that count from `originNs`. */
+  serverErrors(originNs: number): ServerError[] {
+    return this.#serverErrors.map((error) => ({ ...error, time: error.time - originNs }));
   }
 
   /** Powers the machine off until the next start. Does nothing if it is already off. */

@@ -13,6 +13,7 @@ import {
   unlessKilledExternally,
 } from '../../checker/health/crashes.ts';
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
+import type { ServerErrors } from '../../checker/health/failed-requests.ts';
 import { coverageWarnings, notTried, skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
 import { checkFinalChecks } from '../../checker/health/final-checks.ts';
@@ -41,12 +42,14 @@ import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
+import { checkService } from './check-service.ts';
 import type { ResourceLimits } from './search-limits.ts';
 import { rejectUnusedLimits, workloadCheckers } from './workload-checkers.ts';
 
 /** The user's workload, if the run had one, and the limits for a checker's search. */
 interface CheckRunOptions extends Pick<Definitions, 'workload'>, ResourceLimits {
   readonly crashOrigins?: CrashOrigins;
+  readonly serverErrors?: ServerErrors;
 }
 
 type Checkers = Readonly<Record<string, Checker>>;
@@ -55,9 +58,10 @@ type Checkers = Readonly<Record<string, Checker>>;
 export function checkRun(
   spec: RunSpec,
   history: readonly Operation[],
-  { crashOrigins, ...workloadOptions }: CheckRunOptions = {},
+  { crashOrigins, serverErrors, ...workloadOptions }: CheckRunOptions = {},
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(spec));
+  const service = checkService(spec, history, machine, serverErrors);
 
   // Every output lists the checks in this order, so causes come before their consequences.
   const checkers = {
@@ -66,6 +70,7 @@ export function checkRun(
     ...protocolCheckers(spec, history),
     ...correctnessCheckers(spec, workloadOptions),
     ...healthCheckers(spec, history, machine, crashOrigins),
+    ...service.checkers,
     ...evidenceCheckers(spec, history),
   };
   const results = analyzeHistory(history, checkers, machine);
@@ -76,7 +81,8 @@ export function checkRun(
     summary: results.summary + ineffectiveFaultsNote(results),
     servers: spec.system.servers && describeServers(spec.system),
     notTried: spec.script === null ? notTried(history, spec.finalRestart) : undefined,
-    warnings: collectWarnings(spec, history, results),
+    errors: service.errors,
+    warnings: [...service.warnings, ...collectWarnings(spec, history, results)],
   };
 }
 

@@ -43,6 +43,9 @@ export async function startCluster(run: Run): Promise<boolean> {
   const { cluster, options, interrupt, machine } = run;
   cluster.onCrash((crash) => recordEvent(run.record, 'node-crash', crash, { node: crash.node }));
   cluster.onRuleViolation?.((violation) => recordViolation(run, violation));
+  if (options.system.service !== undefined) {
+    cluster.onShutdown?.((shutdown) => recordEvent(run.record, 'shutdown', shutdown, { node: shutdown.node }));
+  }
 
   run.context.onPhase('starting the cluster');
   const metadata = await startNodes(run);

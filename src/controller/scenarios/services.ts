@@ -3,10 +3,11 @@
 
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
+import { optionalFailoverMs } from '../../checker/health/errors.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
-import { dependenciesOf, survives } from '../../system/definition.ts';
+import { dependenciesOf, isWorker, optionalDependenciesOf, survives } from '../../system/definition.ts';
 import { allows } from './allowed-faults.ts';
 import { overlappingFaults } from './random-faults.ts';
 import type { Plan, ScenarioContext, SystemConfig, Turn } from './scenario.ts';
@@ -123,6 +124,63 @@ export function outage(turn: Turn, kind: 'refusing' | 'silent'): Plan | null {
     // has lasted.
     recoveryTimeoutMs: (system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 2 * forS * 1000,
   };
+}
+
+/** Slow links keep requests in flight when a signal comes. Every other round includes workers. */
+export function deployment(turn: Turn): Plan {
+  const { timeLimitMs = 6000 } = turn.given;
+  const schedule = { signal: 'term', every: timeLimitMs / 2000, for: timeLimitMs / 20_000 };
+  const workers = [...dependenciesOf(turn.system)]
+    .filter(([, dependency]) => isWorker(dependency) && survives(dependency, 'restart'))
+    .map(([name]) => name);
+  const stopsWorkers = workers.length > 0 && turn.round % 2 === 1 && allows(turn, 'kill');
+  return {
+    nemeses: [
+      nemesisSpec('restart', { addresses: 'same', ...schedule }),
+      ...(stopsWorkers ? [nemesisSpec('kill', { nodes: workers.join('+'), ...schedule })] : []),
+    ],
+    rate: 60,
+    concurrency: { perNode: 4 },
+    latencyUs: { link: [2000, 10_000] },
+    timeLimitMs,
+  };
+}
+
+/** The dependencies other than workers that keep their data through SIGTERM. */
+export function restartableDependencies({ system }: SystemConfig): readonly string[] {
+  return [...dependenciesOf(system)]
+    .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'restart'))
+    .map(([name]) => name);
+}
+
+/** The load outlasts the time to recover, so that errors which never cease are seen. */
+export function dependencyRestart(turn: Turn): Plan {
+  const names = restartableDependencies(turn);
+  const nodes = turn.round % 2 === 0 ? names.join('+') : cycle(names, (turn.round - 1) / 2);
+  // A circuit breaker may open at the end of the outage, and stay open for 30 s.
+  const recoveryTimeoutMs = (turn.system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 5000;
+  return {
+    nemeses: [nemesisSpec('kill', { nodes, signal: 'term', at: 5, for: 1 })],
+    rate: 8,
+    latencyUs: { link: [50, 500] },
+    timeLimitMs: 60_000,
+    recoveryTimeoutMs,
+  };
+}
+
+/** An optional dependency refuses connections and returns empty. Later, it is silent. */
+export function optionalOutage(turn: Turn): Plan | null {
+  const { system, round } = turn;
+  const nodes = cycle(optionalDependenciesOf(system), round);
+  // A server that runs outside the simulation has no simulated disk to erase.
+  const data = dependenciesOf(system).get(nodes)?.chooseServer === undefined ? 'erase' : 'keep';
+  const forS = (system.failoverMs ?? optionalFailoverMs) / 1000 + 7;
+  const nemeses = [
+    nemesisSpec('kill', { nodes, signal: 'term', data, at: 3, for: forS }),
+    nemesisSpec('partition', { nodes, at: 3 + 2 * forS, for: forS }),
+  ].filter(({ name }) => allows(turn, name));
+  const timeLimitMs = Math.ceil(5 + 3 * forS) * 1000;
+  return nemeses.length === 0 ? null : { nemeses, rate: 10, latencyUs: { link: [50, 500] }, timeLimitMs };
 }
 
 function cycle<Item>(items: readonly Item[], index: number): Item {

@@ -7,7 +7,7 @@
 // change, measure with `npm run mutants`.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
-import { existingNodesOf } from '../../system/definition.ts';
+import { existingNodesOf, isService, optionalDependenciesOf } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { allowedActions, allows } from './allowed-faults.ts';
 import {
@@ -27,14 +27,18 @@ import { calm, divergedLogs, heavyLoad, mixed } from './random-faults.ts';
 import { isReplicated, type Scenario, type ScenarioContext } from './scenario.ts';
 import {
   allResets,
+  dependencyRestart,
+  deployment,
   hasCommits,
   hasConnections,
   hasDependencies,
   mayRace,
   mixedResets,
+  optionalOutage,
   outage,
   races,
   resets,
+  restartableDependencies,
   stubErrors,
 } from './services.ts';
 import {
@@ -361,6 +365,14 @@ export const scenarios: readonly Scenario[] = [
     plan: stubErrors,
   },
   {
+    name: 'optional-outage',
+    summary: 'an optional dependency is down, returns empty, and is cut off, while the nodes must keep serving',
+    mode: 'swarm',
+    applies: (context) => optionalDependenciesOf(context.system).length > 0 && isLoadOpen(context),
+    weight: 1,
+    plan: optionalOutage,
+  },
+  {
     name: 'refusing-outage',
     summary: 'a dependency refuses connections for 20 to 120 s',
     mode: 'swarm',
@@ -401,6 +413,23 @@ export const scenarios: readonly Scenario[] = [
     plan: mixedResets,
   },
   {
+    name: 'deployment',
+    summary: 'rolling restarts with SIGTERM, while requests are in flight',
+    mode: 'swarm',
+    applies: (context) =>
+      isService(context.system) && context.system.program !== undefined && allows(context, 'restart'),
+    weight: 1,
+    plan: deployment,
+  },
+  {
+    name: 'dependency-restart',
+    summary: 'databases restart with their data, but without connections, scripts and subscriptions',
+    mode: 'swarm',
+    applies: (context) => restartableDependencies(context).length > 0 && allows(context, 'kill') && isLoadOpen(context),
+    weight: 1,
+    plan: dependencyRestart,
+  },
+  {
     name: 'silent-outage',
     summary: 'a dependency, or else a node, does not respond for 20 to 120 s',
     mode: 'swarm',
@@ -437,7 +466,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'heavy-load',
     summary: 'a random subset of the faults, at a high rate of requests',
     mode: 'swarm',
-    applies: (context) => !isService(context),
+    applies: (context) => !hasCostlyRequests(context),
     weight: 1,
     plan: heavyLoad,
   },
@@ -472,7 +501,7 @@ function mayShrinkCluster({ system, given, nodeCount }: ScenarioContext): boolea
 }
 
 /** The requests of a service cost too much CPU time for a high rate. */
-function isService(context: ScenarioContext): boolean {
+function hasCostlyRequests(context: ScenarioContext): boolean {
   return context.system.program !== undefined || hasDependencies(context);
 }
 

@@ -8,6 +8,7 @@ import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
+import { optionalFailoverMs } from '../../checker/health/errors.ts';
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
@@ -16,6 +17,8 @@ import {
   type Dependency,
   dependenciesOf,
   existingNodesOf,
+  isService,
+  optionalDependenciesOf,
   type SystemDefinition,
   suggestBackend,
 } from '../../system/definition.ts';
@@ -283,7 +286,12 @@ function systemSpec(
   // Many Node.js services rely on a single instance or database, and cannot serve clients while
   // that is down.
   const assumedFailoverMs = definition.program === undefined && timing === null ? defaultFailoverMs : null;
-  const { failoverMs = assumedFailoverMs } = definition;
+  const { failoverMs = assumedFailoverMs, expectedErrors = [] } = definition;
+  const service = {
+    expectedErrors: expectedErrors.map(({ source, flags }) => ({ source, flags })),
+    optionalDependencies: optionalDependenciesOf(definition),
+    fallbackMs: definition.failoverMs ?? optionalFailoverMs,
+  };
 
   return {
     name: definition.name,
@@ -294,6 +302,7 @@ function systemSpec(
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
     ...(Object.keys(definition.finalChecks ?? {}).length > 0 && { hasFinalChecks: true }),
+    ...(isService(definition) && { service }),
     timing,
     dependencies: [...dependenciesOf(definition).keys()],
   };

@@ -74,6 +74,13 @@ export interface SystemSpec {
   readonly convergenceMs?: number;
   /** Set if the system has final checks, so that a run that ends before them is not valid. */
   readonly hasFinalChecks?: true;
+  /** Present if every error of the system needs an explanation. */
+  readonly service?: {
+    readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
+    readonly optionalDependencies: readonly string[];
+    /** How long requests may fail when one of those leaves or returns. */
+    readonly fallbackMs: number;
+  };
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
@@ -114,6 +121,17 @@ const strings = v.record(v.string(), v.string());
  */
 const safeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
 
+const pattern = v.pipe(
+  v.object({ source: v.string(), flags: v.string() }),
+  v.check(({ source, flags }) => {
+    try {
+      return Boolean(new RegExp(source, flags));
+    } catch {
+      return false;
+    }
+  }),
+);
+
 /** The schemas of the plain options. Those that have a default are always stored. */
 const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [
   key,
@@ -135,6 +153,9 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       failoverMs: v.nullable(positive),
       convergenceMs: v.exactOptional(positive),
       hasFinalChecks: v.exactOptional(v.literal(true)),
+      service: v.exactOptional(
+        v.object({ expectedErrors: v.array(pattern), optionalDependencies: v.array(safeName), fallbackMs: positive }),
+      ),
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
       dependencies: v.array(safeName),
       servers: v.exactOptional(v.record(safeName, safeName)),

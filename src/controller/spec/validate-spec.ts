@@ -65,6 +65,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
 
     requireSimulator(nemesis, spec, system);
     requireLoneRollback(nemesis, spec);
+    requireOptionalTargets(nemesis, spec);
 
     // Some nemeses need something of the system.
     const kind = getNemesisKind(nemesis.name, userNemeses);
@@ -109,6 +110,16 @@ function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpe
     const message =
       '--nemesis disk:fault=rollback must be the only fault of its run, or a correct system may lose data';
     throw usageError(message, 'Give it a time with at=, and omit other nemeses.');
+  }
+}
+
+function requireOptionalTargets({ name, options }: NemesisSpec, { system }: RunSpec): void {
+  const isOptional = (node: string) => system.service?.optionalDependencies.includes(node);
+  if (name === 'kill' && options['data'] === 'erase' && !options['nodes']?.split('+').every(isOptional)) {
+    throw usageError(
+      '--nemesis kill:data=erase applies only to optional dependencies',
+      'Name them with nodes=, and declare them with `optional: true`.',
+    );
   }
 }
 

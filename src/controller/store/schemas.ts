@@ -91,6 +91,7 @@ export const resultsSchema = v.object({
   outages: v.array(
     v.object({ fromNs: number, toNs: number, served: number, hasEnded: v.boolean(), faults: v.array(number) }),
   ),
+  errors: v.optional(v.array(v.object({ message: v.string(), source: v.optional(v.string()), count: number }))),
   warnings: v.optional(strings),
   servers: v.optional(strings),
   notTried: v.optional(strings),

@@ -2,7 +2,8 @@ import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
 import * as v from 'valibot';
 import { listDirectory, resolveFile } from '../../base/real/folder-files.ts';
-import type { CrashOrigin, CrashOrigins } from '../../checker/health/crashes.ts';
+import type { CrashOrigins } from '../../checker/health/crashes.ts';
+import type { ServerErrors } from '../../checker/health/failed-requests.ts';
 import type { NodeLog } from '../../checker/health/log-patterns.ts';
 import { maxJsonBytes, runFiles } from './run-folder.ts';
 
@@ -20,20 +21,36 @@ export function readNodeLogs(folder: string): NodeLog[] {
 
 const crashOriginsSchema = v.array(v.object({ source: v.optional(v.string()), connection: v.optional(v.string()) }));
 
-/**
- * Reads where the simulated nodes of a stored run crashed. A malformed file is ignored, because the
- * verdict does not depend on it.
- */
+const serverErrorsSchema = v.array(
+  v.object({
+    time: v.number(),
+    request: v.string(),
+    status: v.number(),
+    logged: v.optional(v.string()),
+    source: v.optional(v.string()),
+  }),
+);
+
+/** Reads where the simulated nodes of a stored run crashed. */
 export function readCrashOrigins(folder: string): CrashOrigins {
-  const readOrigins = (node: string): readonly CrashOrigin[] => {
+  return readLists(folder, 'crashes.json', crashOriginsSchema);
+}
+
+export function readServerErrors(folder: string): ServerErrors {
+  return readLists(folder, 'errors.json', serverErrorsSchema);
+}
+
+/** Reads a file of each node. A malformed one is ignored, which can hide no anomaly. */
+function readLists<Item>(folder: string, file: string, schema: v.GenericSchema<unknown, Item[]>): Map<string, Item[]> {
+  const read = (node: string): Item[] => {
     try {
-      const path = resolveFile(folder, `${runFiles.nodes}/${node}/crashes.json`, maxJsonBytes);
-      return path === null ? [] : v.parse(crashOriginsSchema, JSON.parse(readFileSync(path, 'utf8')));
+      const path = resolveFile(folder, `${runFiles.nodes}/${node}/${file}`, maxJsonBytes);
+      return path === null ? [] : v.parse(schema, JSON.parse(readFileSync(path, 'utf8')));
     } catch {
       return [];
     }
   };
-  return new Map(listDirectory(folder, runFiles.nodes).map((node) => [node, readOrigins(node)]));
+  return new Map(listDirectory(folder, runFiles.nodes).map((node) => [node, read(node)]));
 }
 
 const chunkBytes = 1 << 20;

@@ -49,7 +49,7 @@ import {
   writeRunJson,
 } from './run-folder.ts';
 import type { PointOfNoReturn } from './shrink-record.ts';
-import { readCrashOrigins, readNodeLogs } from './stored-logs.ts';
+import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
 import { traceFilesIn } from './trace-files.ts';
 
 export interface StoredRunRequest extends Definitions {
@@ -218,7 +218,11 @@ async function checkRecordedRun(
   run: Pick<StoredRun, 'folder' | 'operations' | 'failure'>,
 ): Promise<Pick<StoredRun, 'results' | 'failure'>> {
   const wasStopped = interrupt.requested;
-  const results = checkRun(options, run.operations, { workload, crashOrigins: readCrashOrigins(run.folder) });
+  const results = checkRun(options, run.operations, {
+    workload,
+    crashOrigins: readCrashOrigins(run.folder),
+    serverErrors: readServerErrors(run.folder),
+  });
 
   // Checking blocks the thread, so yield to handle any signal that arrived in the meantime.
   await sleep(1);

@@ -1,26 +1,56 @@
+import { present } from '../../base/assert.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
 import type { NemesisKind } from '../nemesis.ts';
 import { parseChoice } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createNodeStopper, createOutage, signals } from './outage.ts';
 
+const dataChoices = ['keep', 'erase'] as const;
+
 /**
  * The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep
- * their files.
+ * their files, unless an optional dependency is flushed with `data=erase`.
  */
 export const kill: NemesisKind = {
   name: 'kill',
   summary: 'kills nodes with SIGKILL or SIGTERM, and restarts them',
-  options: { ...targetOption, signal: `one of ${signals.join(', ')} (kill); term shuts nodes down gracefully` },
+  options: {
+    ...targetOption,
+    signal: `one of ${signals.join(', ')} (kill); term shuts nodes down gracefully`,
+    data: `one of ${dataChoices.join(', ')} (keep); erase needs optional dependencies in nodes=`,
+  },
   create: (options, context) => {
     const choose = nodeTargetChooser(options, 'kill', context);
     const signal = parseChoice(options.get('signal') ?? 'kill', signals, 'signal');
-    return async (cluster, first) => ({ ...(await choose(cluster, first)), signal });
+    const data = parseChoice(options.get('data') ?? 'keep', dataChoices, 'data');
+    const erasure = data === 'erase' ? { data, note: 'data erased' } : {};
+    return async (cluster, first) => ({ ...(await choose(cluster, first)), signal, ...erasure });
   },
-  createFault: (target, cluster) =>
-    createOutage(targetedNodes(target, cluster), cluster, createNodeStopper(target, cluster)),
+  isInjectable: ({ maintenance }, options) => maintenance !== null || options.get('data') !== 'erase',
+  createFault: (target, cluster) => {
+    const stop = createNodeStopper(target, cluster);
+    return createOutage(
+      targetedNodes(target, cluster),
+      cluster,
+      target['data'] === 'erase' ? erasing(stop, cluster) : stop,
+    );
+  },
   randomOptions: (random) => {
     const target = randomTargetOption(random);
     const isGraceful = random.integer(1, 4) === 1;
     return isGraceful ? { ...target, signal: 'term' } : target;
   },
 };
+
+function erasing(stop: (node: string) => Promise<void>, cluster: Cluster): typeof stop {
+  const maintenance = present(cluster.maintenance, 'the cluster cannot erase data');
+  return async (node) => {
+    maintenance.heldDown.add(node);
+    try {
+      await stop(node);
+      await maintenance.wipe(node);
+    } finally {
+      maintenance.heldDown.delete(node);
+    }
+  };
+}

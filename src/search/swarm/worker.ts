@@ -3,8 +3,11 @@
 
 import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
+import { overloadWarning } from '../../checker/health/errors.ts';
+import { failedRequests, groupErrors, requestsOf } from '../../checker/health/failed-requests.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
-import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
+import { abruptExitWarning } from '../../checker/health/shutdowns.ts';
+import { type ErrorGroup, firstOfEachKind, type OutcomeCounts, type Validity } from '../../checker/verdict.ts';
 import { type FindingSummary, summarizeFindings } from '../../controller/failure.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { type Definitions, systemOf } from '../../controller/spec/definitions.ts';
@@ -40,6 +43,9 @@ export interface SwarmRun {
   readonly faultKinds?: Readonly<Record<string, boolean>>;
   /** Whether operations succeeded under load, and every check passed, except perhaps `guards`. */
   readonly hasPassedChecks?: boolean;
+  /** Absent if the harness failed. */
+  readonly outcomes?: OutcomeCounts;
+  readonly errors?: readonly ErrorGroup[];
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /** Absent if the harness failed. */
@@ -66,6 +72,8 @@ export default async function executeSwarmTask(
 ): Promise<SwarmRun> {
   const { operations, results, ...run } = await simulateRun(options, definitions);
   const { valid, summary, faults } = results;
+  const { ok, fail, info } = results.stats;
+  const serviceWarnings = [overloadWarning, abruptExitWarning].filter((warning) => results.warnings?.includes(warning));
   const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   const rareStates = (systemOf(options, definitions).observer?.rareStates ?? []).filter((name) =>
     run.reachedStates.includes(name),
@@ -76,8 +84,11 @@ export default async function executeSwarmTask(
     summary,
     ...run,
     operations: withHistory ? operations : undefined,
-    warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...skippedFeatures(operations)],
+    warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...serviceWarnings, ...skippedFeatures(operations)],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
+    outcomes: { ok, fail, info },
+    // A monitor inside the nodes checks their errors, so a list of them would only be noise.
+    errors: results.errors ?? (options.watched ? [] : groupErrors(failedRequests(requestsOf(operations)))),
     hasPassedChecks: hasPassedChecks(results),
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),

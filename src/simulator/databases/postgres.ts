@@ -103,7 +103,7 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`,
  * `synchronous_commit` or `full_page_writes`, it could lose data, so it is declared to survive only
- * pauses. Late writes harm neither.
+ * pauses. Late writes and restarts with SIGTERM harm neither.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { migrations } = options;
@@ -182,7 +182,7 @@ function createServer(
     keepFiles: /^$/,
     acknowledgesCommit,
     chooseServer: (request) => choosePostgresServer(request, { pinned: server, isDurable }),
-    survives: ['pause', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
+    survives: ['pause', 'restart', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
       const digests = migrations[0]?.digests;
       if (digests !== undefined) {

@@ -13,13 +13,15 @@ export type RedisSettings = Readonly<Record<string, string>>;
  * A Redis server for use in a system's `dependencies`. This is the real Redis 7.0: Docker runs use
  * the Debian package, and simulations use a WebAssembly build. Unspecified settings keep Redis's
  * defaults, under which a killed server loses data. Faults kill the server only if `settings` make
- * it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`.
+ * it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`. Swarms also restart it with
+ * SIGTERM, on which it saves its data, unless `save: ''` leaves it without any persistence.
  */
 export function redis(settings: RedisSettings = {}): Dependency & { readonly port: number } {
   const { port = '6379', ...otherSettings } = settings;
   const options = Object.entries({ port, dir: '/data', 'protected-mode': 'no', ...otherSettings });
   const command = ['redis-server', ...options.flatMap(([name, value]) => [`--${name}`, value])];
   const isDurable = settings['appendonly'] === 'yes' && settings['appendfsync'] === 'always';
+  const savesOnExit = settings['appendonly'] === 'yes' || /\d/.test(settings['save'] ?? '3600 1');
   return {
     port: Number(port),
     image: { packages: ['redis-server'] },
@@ -34,6 +36,6 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
       });
       new RedisProcess(machine, traceSockets(machine), traceFileSystem(machine)).start(command);
     },
-    survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
+    survives: ['pause', ...(savesOnExit ? ['restart'] : []), ...(isDurable ? ['kill', 'power'] : [])],
   };
 }

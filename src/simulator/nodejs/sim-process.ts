@@ -16,6 +16,7 @@ import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
 import { restoreTimeZone } from './locale.ts';
 import { HostAddresses } from './modules/host-addresses.ts';
 import { Refusals } from './refusals.ts';
+import { ServerRecorder } from './server-recorder.ts';
 import { sourceLocation } from './source-maps.ts';
 import { Waits } from './waits.ts';
 
@@ -58,7 +59,7 @@ const realSetImmediate = globalThis.setImmediate;
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine
   extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
-    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest'>> {
+    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
@@ -100,6 +101,7 @@ export class SimProcess {
   readonly callSites: CallSites | null;
   readonly waits: Waits | null;
   readonly refusals: Refusals;
+  readonly servers: ServerRecorder | undefined;
   readonly #project: string;
   /** The open connections, including TLS connections. */
   readonly streams = new Set<object>();
@@ -150,6 +152,7 @@ export class SimProcess {
       machine.trace && this.callSites && exitsWhenIdle ? new Waits(this, this.callSites, machine.trace) : null;
     this.refusals = new Refusals(this, project, { isRestart: start > 1 });
     this.#exitsWhenIdle = exitsWhenIdle;
+    this.servers = machine.serverLog && new ServerRecorder(machine.serverLog, project, this.#activeHandles);
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);
     this.builtinChanges = new BuiltinChanges({ isProgram });
@@ -329,6 +332,7 @@ export class SimProcess {
       return;
     }
     this.refusals.onOutput(text);
+    this.servers?.onOutput(text);
     const lines = (this.#partialLine + text).split('\n');
     this.#partialLine = lines.pop() ?? '';
     const log = this.machine.trace?.log ?? this.machine.log;

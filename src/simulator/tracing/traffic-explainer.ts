@@ -35,6 +35,9 @@ const causeFinders = new Map([
   ['lost', findLossCause],
 ]);
 
+/** No race explains a shutdown. The view of the whole run has no kind. */
+const kindsWithoutRaces = ['', 'dropped-request', 'shutdown-timeout'];
+
 /** The summary of data in an unknown protocol, which is neither a request nor a response. */
 const unknownData = /^\d+ bytes$/;
 
@@ -147,7 +150,7 @@ class TrafficExplainer implements TraceExplainer {
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
     }
 
-    if (cause || this.#focus.stall || this.#focus.anomaly.kind === '') {
+    if (cause || this.#focus.stall || kindsWithoutRaces.includes(this.#focus.anomaly.kind)) {
       return;
     }
     const { operations } = this.#focus;

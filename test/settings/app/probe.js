@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 
-const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE, RUN, ADD_ON } = process.env;
+const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE, RUN, ADD_ON, FAIL } = process.env;
 const print = (line) => process.stdout.write(`${line}\n`);
 const isFirstStart = !existsSync('/data/kept.txt');
 for (const name of ['kept.txt', 'dropped.txt']) {
@@ -43,6 +43,9 @@ const server = createServer((request, response) => {
   }
   if (route === 'id' && !isFirstStart && HANG === 'after-restart') {
     return;
+  }
+  if (route === 'id' && FAIL !== undefined && requests % 2 === 0) {
+    response.statusCode = Number(FAIL);
   }
   response.setHeader('content-type', 'application/json');
   response.end(JSON.stringify(route === 'set' ? (sets.get(key) ?? []) : `${NODE_NAME}-${Math.random()}`));

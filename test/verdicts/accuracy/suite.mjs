@@ -13,7 +13,7 @@ const shop = {
  * - `is`, `accepts`, `packages`: as in ../case.mjs.
  * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. An
  *   entry cannot set others, so it cannot be tuned.
- * - `swarmSize`: 10, except for the bugs of npm packages.
+ * - `swarmSize`: 10, except for the bugs of npm packages, and for those of later scenarios.
  * - `docker`: also run it in Docker. That is a single run, so a bug must not depend on luck.
  *   `'only'` is for a system that cannot be simulated.
  * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its
@@ -110,6 +110,15 @@ const systems = [
   styled('feed', 'bad-tombstone', 'watch'),
   styled('feed', 'bad-early-progress', 'watch'),
   styled('feed', 'bad-split-revision', 'watch'),
+
+  styled('transfers', 'ok-ordered', 'bank'),
+  styled('transfers', 'bad-deadlock', 'bank'),
+  ...['ok-graceful', 'ok-abrupt', 'bad-errors', 'bad-early-exit', 'bad-pool-first', 'bad-no-exit'].map((style) =>
+    styled('deployed', style, 'unique-ids'),
+  ),
+  ...['ok-fallback', 'bad-no-fallback', 'bad-no-timeout', 'bad-warm-once', 'bad-script-once'].map((style) =>
+    styled('cached', style, 'unique-ids', { swarmSize: 17 }),
+  ),
 
   styled('worker', 'ok-backoff', 'requests'),
   styled('worker', 'bad-gives-up', 'requests'),

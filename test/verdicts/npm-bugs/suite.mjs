@@ -28,6 +28,7 @@ export const bugs = [
     secondBug: 'a command gets the reply of the handshake (node-redis-shift.js)',
     correct: 'newest',
   },
+  { name: 'graceful-server', report: 'graceful-server#32', kinds: ['dropped-request'], control: 'control' },
   { name: 'drizzle', report: 'drizzle-orm#6023', kinds: ['no-recovery'], control: 'control' },
   {
     name: 'socketio',

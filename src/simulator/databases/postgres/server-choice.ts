@@ -100,8 +100,8 @@ export function choosePostgresServer(
   // only for a plain kill or power cut, and only if the server syncs every commit.
   for (const fault of faults) {
     const isCrashPoint = fault.name === 'power' && 'call' in fault.options;
-    const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name);
-    if (fault.name === 'disk' || isCrashPoint || losesCommits) {
+    const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name) && fault.options['signal'] !== 'term';
+    if (fault.name === 'disk' || fault.options['data'] === 'erase' || isCrashPoint || losesCommits) {
       const message = `the nemesis ${fault.name} needs a simulated disk, which ${name} does not use`;
       throw new UsageError('not-simulated', message, { remedy: 'Use `--backend docker`, or omit that nemesis.' });
     }

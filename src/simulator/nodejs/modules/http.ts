@@ -37,7 +37,7 @@ interface TrackedConnection {
  * agents.
  */
 export function createHttpModule(simProcess: SimProcess, net: SimNet, timers: SimTimers): ModuleExports {
-  const ServerResponse = createResponseClass(() => simProcess.machine.clock.wallMs());
+  const ServerResponse = createResponseClass(simProcess);
   const BaseServer = createServerClass(http.Server as ServerClass<http.Server>, net, { allowHalfOpen: true });
   const Server = createHttpServerClass(BaseServer, 'connection', { simProcess, timers, ServerResponse });
 
@@ -85,6 +85,11 @@ export function createHttpServerClass(
         checkTimer = timers.setInterval(() => this.#checkTimeouts(), connectionsCheckingInterval).unref();
       });
       this.on('close', () => timers.clearInterval(checkTimer));
+    }
+
+    override close(done?: (error?: Error) => void): this {
+      simProcess.servers?.onClose(this.address());
+      return super.close(done);
     }
 
     override closeAllConnections(): void {
@@ -136,6 +141,7 @@ export function createHttpServerClass(
     #trackRequest(connection: TrackedConnection, request: IncomingMessage, response: http.ServerResponse): void {
       connection.request = request;
       connection.isResponding = true;
+      simProcess.servers?.onRequest(request, response);
       response.once('close', () => {
         connection.isResponding = false;
         if (!this.listening) {
@@ -249,10 +255,11 @@ export function withHttpClients(
  * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be
  * called without `new`, because some frameworks inherit from it with `ServerResponse.call(this)`.
  */
-function createResponseClass(wallMs: () => number): object {
+function createResponseClass({ machine, servers }: SimProcess): object {
   const writeHead = http.ServerResponse.prototype.writeHead as (...args: readonly unknown[]) => unknown;
   class ServerResponse extends http.ServerResponse {
     override writeHead(...args: readonly unknown[]): this {
+      servers?.onResponse(this, Number(args[0]));
       const headers = args.at(-1);
       const hasHeaders = typeof headers === 'object' && headers !== null;
       const hasDate =
@@ -261,7 +268,7 @@ function createResponseClass(wallMs: () => number): object {
         return Reflect.apply(writeHead, this, args) as this;
       }
 
-      const date = new Date(wallMs()).toUTCString();
+      const date = new Date(machine.clock.wallMs()).toUTCString();
       if (!hasHeaders) {
         this.setHeader('Date', date);
         return Reflect.apply(writeHead, this, args) as this;

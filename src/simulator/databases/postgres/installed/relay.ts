@@ -63,6 +63,7 @@ export interface RelayDeps {
  */
 export class PostgresRelay {
   readonly #deps: RelayDeps;
+  readonly #listener: { close(): void };
   readonly #sessions = new Map<PostgresConnection, RelayedSession>();
   /** The sessions that wait for a lock or sleep, in the order in which they began to. */
   readonly #waiting = new Set<RelayedSession>();
@@ -84,6 +85,15 @@ export class PostgresRelay {
     });
     if (!listening.ok) {
       throw listening.error;
+    }
+    this.#listener = listening.value;
+  }
+
+  /** Ends every session as a fast shutdown does, which is how packages and images stop a server. */
+  shutDown(): void {
+    this.#listener.close();
+    for (const connection of [...this.#sessions.keys()]) {
+      connection.endWithError('57P01', 'terminating connection due to administrator command');
     }
   }
 

@@ -1,10 +1,13 @@
 import { ChaosError, UsageError } from '../../../../base/errors.ts';
+import { sleep } from '../../../../base/ports/clock.ts';
 import type { SimulatedMachine } from '../../../../system/definition.ts';
 import { runInRealTime } from '../../real-time.ts';
 import { traceSockets } from '../../traced-sockets.ts';
 import type { ServerConfig } from '../content.ts';
 import { PostgresInstance } from './instance.ts';
 import { PostgresRelay } from './relay.ts';
+
+const shutdownMs = 50;
 
 /**
  * Starts a real PostgreSQL server for a simulated machine, in a container unless `image` is null.
@@ -40,7 +43,7 @@ export async function simulatePostgres(
   }
 
   const onError = (error: Error): void => machine.exit(toUsageError(error));
-  new PostgresRelay({
+  const relay = new PostgresRelay({
     instance,
     machine,
     sockets: traceSockets(machine),
@@ -49,6 +52,10 @@ export async function simulatePostgres(
     settings,
     warnNotDurable,
     onError,
+  });
+  machine.onTerminate(() => {
+    relay.shutDown();
+    return sleep(machine.clock, shutdownMs);
   });
 }
 

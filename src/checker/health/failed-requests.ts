@@ -1,0 +1,144 @@
+// The operations that ended in an error, each joined with what its server knows about it, and
+// their grouping for summaries.
+
+import { formatCount } from '../../base/format.ts';
+import { clientPairs, type Operation } from '../../history/operation.ts';
+import { abbreviate, type ErrorGroup } from '../verdict.ts';
+
+/**
+ * A 5xx response, as a simulated program sent it. It is not part of the history, which must stay
+ * the same if the user adds a line of logging.
+ */
+export interface ServerError {
+  /** In nanoseconds since the start of the history. */
+  readonly time: number;
+  /** Such as `POST /orders`. */
+  readonly request: string;
+  readonly status: number;
+  /** The first line of a stack trace that the program logged with the response. */
+  readonly logged?: string | undefined;
+  /** The user's innermost line in that trace, or else the line that sent the response. */
+  readonly source?: string | undefined;
+}
+
+/** The 5xx responses of each node, in order. */
+export type ServerErrors = ReadonlyMap<string, readonly ServerError[]>;
+
+/** A client's completed operation. */
+export interface Request {
+  readonly invocation: Operation;
+  readonly completion: Operation;
+  readonly node: string;
+  readonly beginNs: number;
+  readonly endNs: number;
+}
+
+export interface FailedRequest extends Request {
+  /** `other` is no failure of the service: a 4xx, or whatever the client takes for a refusal. */
+  readonly kind: 'status' | 'connection' | 'timeout' | 'other';
+  /** The client's error, followed by the one that the server logged. */
+  readonly message: string;
+  readonly status: number | undefined;
+  readonly source: string | undefined;
+}
+
+/** The completed operations, in the order of their completion. */
+export function requestsOf(history: readonly Operation[]): Request[] {
+  const requests = clientPairs(history).flatMap(({ invocation, completion }) => {
+    if (completion === null) {
+      return [];
+    }
+    const { node = '', time: endNs = 0 } = completion;
+    return { invocation, completion, node, beginNs: invocation.time ?? 0, endNs };
+  });
+  return requests.sort((a, b) => a.completion.index - b.completion.index);
+}
+
+export function failedRequests(requests: readonly Request[], serverErrors?: ServerErrors): FailedRequest[] {
+  const unmatched = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, [...errors]]));
+  return requests.flatMap((request) => {
+    const { type, error } = request.completion;
+    if (type === 'ok' || error === undefined) {
+      return [];
+    }
+
+    const status = Number(/\b(?:status|status code|HTTP) (\d{3})\b/.exec(error.message)?.[1]) || undefined;
+    const { logged, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
+    // An error page says little, at great length.
+    const seen = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
+    const isNews = logged !== undefined && !seen.includes(logged.replace(/^.*?: /, ''));
+    const message = isNews ? `${seen}; logged ${logged}` : seen;
+    return { ...request, kind: kindOf(request.completion, status), message, status, source };
+  });
+}
+
+/** Removes and returns the first response that can be the one which the client got. */
+function takeResponse(errors: ServerError[], { beginNs, endNs, completion }: Request, status: number | undefined) {
+  const requestLine = /\b([A-Z]+ \/\S*): /.exec(completion.error?.message ?? '')?.[1];
+  const index = errors.findIndex(
+    ({ time, request, status: sent }) =>
+      sent === status && beginNs <= time && time <= endNs && (requestLine ?? request) === request,
+  );
+  return index < 0 ? undefined : errors.splice(index, 1)[0];
+}
+
+function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
+  switch (error?.code) {
+    case 'timeout':
+      return 'timeout';
+    case 'connection-lost':
+    case 'connection-refused':
+      return 'connection';
+    default:
+      return type === 'info' && status >= 500 ? 'status' : 'other';
+  }
+}
+
+const maxMessageChars = 240;
+
+/** The message without what differs between repetitions: nodes, keys and other numbers. */
+export function messagePattern({ kind, message, invocation }: FailedRequest): string {
+  if (kind === 'timeout') {
+    return `${invocation.f}: timed out`;
+  }
+  const pattern = message
+    .replace(/ at [\w.-]+:\d+: /, ': ')
+    .replaceAll(/(?<!status |code |HTTP )\b[a-z_]*\d\w*(?:[-.:]\w+)*/gi, '#')
+    .replaceAll(/\s+/g, ' ');
+  // Cutting inside a word could leave a part of a secret, which redaction would not recognize.
+  return pattern.length > maxMessageChars ? pattern.slice(0, maxMessageChars).replace(/[^ "]*$/, '…') : pattern;
+}
+
+/** Groups failures by message and source line, the most frequent first. */
+export function groupErrors(failures: readonly FailedRequest[]): ErrorGroup[] {
+  return mergeErrors(
+    failures.map((failure) => ({ message: messagePattern(failure), source: failure.source, count: 1 })),
+  );
+}
+
+/** Adds up the counts of equal errors. Other fields are those of the first. */
+export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]): Group[] {
+  const merged = new Map<string, Group>();
+  for (const group of groups) {
+    const key = describeError(group);
+    const first = merged.get(key);
+    merged.set(key, first === undefined ? group : { ...first, count: first.count + group.count });
+  }
+  return [...merged.values()].sort((a, b) => b.count - a.count || (describeError(a) < describeError(b) ? -1 : 1));
+}
+
+export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 'source'>): string {
+  return source === undefined ? message : `${message} (at ${source})`;
+}
+
+const maxListedErrors = 12;
+
+/** A line for each group. Those of 5xx responses come first, since faults alone cause the rest. */
+export function describeErrors(groups: readonly (ErrorGroup & { readonly seed?: number })[] = []): string[] {
+  const rank = ({ message }: ErrorGroup): number => (/status 5\d\d/.test(message) ? 0 : 1);
+  const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
+  return abbreviate(sorted, maxListedErrors, (group) => {
+    const example = group.seed === undefined ? '' : `; seed ${group.seed}`;
+    return `${formatCount(group.count)} × ${describeError(group)}${example}`;
+  });
+}

@@ -1,0 +1,123 @@
+// A program that closes its server after SIGTERM means to stop gracefully. It must answer the
+// requests that it has accepted, and exit within the grace period. Only a simulation sees the
+// server close, and a shutdown after any other fault is not checked: it may wait for a connection
+// that the fault has broken.
+
+import { formatElapsed, plural } from '../../base/format.ts';
+import { eventsOf, type HarnessEvent, lastEvent } from '../../history/events.ts';
+import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
+import { overlap } from './disruptions.ts';
+import type { ServiceRun } from './errors.ts';
+import { describeError, type FailedRequest, messagePattern } from './failed-requests.ts';
+
+type Shutdown = ReturnType<typeof toShutdown>;
+
+function toShutdown({ index, time: endNs = 0, value }: HarnessEvent<'shutdown'>) {
+  return { ...value, index, beginNs: endNs - value.durationNs, endNs };
+}
+
+function undisturbedShutdowns({ history, disruptions }: ServiceRun): Shutdown[] {
+  return eventsOf(history, 'shutdown')
+    .map(toShutdown)
+    .filter((shutdown) => {
+      const earlier = disruptions.filter(({ beginNs }) => beginNs <= shutdown.endNs);
+      // Many programs take a second signal as the order to exit at once.
+      const signals = earlier.filter((disruption) => overlap(disruption, shutdown));
+      return earlier.every(({ kind }) => kind === 'sigterm') && signals.length === 1;
+    });
+}
+
+/** Returns null if the run had no graceful shutdown to check. */
+export function checkShutdowns(run: ServiceRun): CheckerResult | null {
+  const shutdowns = undisturbedShutdowns(run).filter(({ closedServer }) => closedServer);
+  if (shutdowns.length === 0) {
+    return null;
+  }
+
+  const anomalies = new AnomalyCollector();
+  for (const shutdown of shutdowns) {
+    const { node, index, beginNs, durationNs, wasKilled } = shutdown;
+    const subject = `${node} got SIGTERM at ${formatElapsed(beginNs)} and closed its server`;
+    for (const failure of [...droppedBy(shutdown, run), ...failedBy(shutdown, run)]) {
+      const { invocation, completion, kind, endNs } = failure;
+      const outcome = `${kind === 'status' ? 'failed' : 'cut off'} a request that it had accepted`;
+      anomalies.add('dropped-request', completion.index, () => ({
+        sentence: `${subject}, but at ${formatElapsed(endNs)} it ${outcome}: ${describeError(failure)}.`,
+        operations: [invocation.index, completion.index],
+        nodes: [node],
+      }));
+    }
+
+    // An overloaded node has a backlog of requests that their clients have given up on.
+    const hasBacklog = run.failures.some(({ kind, endNs }) => kind === 'timeout' && endNs < beginNs);
+    if (wasKilled && !hasBacklog) {
+      anomalies.add('shutdown-timeout', index, () => ({
+        sentence: `${subject}, but had to be killed ${formatElapsed(durationNs)} later${describeHandles(shutdown)}.`,
+        operations: [index],
+        nodes: [node],
+      }));
+    }
+  }
+  const reason = `${plural(shutdowns.length, 'graceful shutdown')} dropped no request`;
+  return anomalies.verdict({ shutdowns: shutdowns.length }, () => [true, reason]);
+}
+
+function describeHandles({ handles }: Shutdown): string {
+  return handles.length === 0 ? '' : `: it was kept alive by ${handles.join(', ')}`;
+}
+
+/**
+ * A request that is on its way while the server closes an idle connection is lost too, but no
+ * program can prevent that. So a loss counts only if it matches a request that the server took.
+ */
+function droppedBy(shutdown: Shutdown, { failures }: ServiceRun): FailedRequest[] {
+  const lost = failures.filter(
+    (failure) => failure.node === shutdown.node && isLost(failure) && overlap(failure, shutdown),
+  );
+  return shutdown.unansweredNs.flatMap((offsetNs) => {
+    const acceptedNs = shutdown.beginNs + offsetNs;
+    const index = lost.findIndex(({ beginNs, endNs }) => beginNs <= acceptedNs && acceptedNs <= endNs);
+    return index < 0 ? [] : lost.splice(index, 1);
+  });
+}
+
+function isLost({ completion }: FailedRequest): boolean {
+  return completion.error?.code === 'connection-lost';
+}
+
+/**
+ * The requests that a working node failed as it stopped, as one does that closes its pool first.
+ * 503 is the proper way to turn a request away. A node that calls others may fail because of them.
+ */
+function failedBy(shutdown: Shutdown, { history, successes, failures, disruptions }: ServiceRun): FailedRequest[] {
+  const { node, beginNs } = shutdown;
+  const callsPeers = lastEvent(history, 'connections')?.value.some(({ to }) =>
+    successes.some(({ node }) => node === to),
+  );
+  const lastEndNs = (requests: ServiceRun['successes']): number =>
+    requests.findLast((request) => request.node === node && request.endNs < beginNs)?.endNs ?? 0;
+  if (callsPeers !== false || lastEndNs(successes) <= lastEndNs(failures)) {
+    return [];
+  }
+  const usual = failures.filter((failure) => !disruptions.some((signal) => overlap(signal, failure)));
+  const usualMessages = new Set(usual.map(messagePattern));
+  return failures
+    .filter((failure) => failure.node === node && failure.kind === 'status' && failure.status !== 503)
+    .filter((failure) => failure.beginNs < beginNs && beginNs < failure.endNs)
+    .filter((failure) => !usualMessages.has(messagePattern(failure)));
+}
+
+export const abruptExitWarning =
+  'a deployment drops requests, because the program does not close its server on SIGTERM';
+
+/** Warns of dropped requests that are no anomaly. */
+export function shutdownWarnings(run: ServiceRun, { isSimulated }: { readonly isSimulated: boolean }): string[] {
+  if (isSimulated) {
+    const abrupt = undisturbedShutdowns(run).filter(({ closedServer }) => !closedServer);
+    return abrupt.some((shutdown) => droppedBy(shutdown, run).length > 0) ? [abruptExitWarning] : [];
+  }
+  const signals = run.disruptions.filter(({ kind }) => kind === 'sigterm');
+  return run.failures.some((failure) => isLost(failure) && signals.some((signal) => overlap(signal, failure)))
+    ? ['requests were cut off after SIGTERM; only a simulation can tell whether the program had accepted them']
+    : [];
+}

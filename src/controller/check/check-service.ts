@@ -1,0 +1,66 @@
+// The checks that only services get. A replicated system may fail requests without any fault, as
+// in an election, so only its progress is checked.
+
+import type { Checker } from '../../checker/compose.ts';
+import { disruptionsOf } from '../../checker/health/disruptions.ts';
+import { checkErrors, type ServiceRun } from '../../checker/health/errors.ts';
+import {
+  type FailedRequest,
+  failedRequests,
+  groupErrors,
+  messagePattern,
+  requestsOf,
+  type ServerErrors,
+} from '../../checker/health/failed-requests.ts';
+import type { MachineLoad } from '../../checker/health/machine.ts';
+import { checkShutdowns, shutdownWarnings } from '../../checker/health/shutdowns.ts';
+import type { ErrorGroup } from '../../checker/verdict.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+
+interface ServiceChecks {
+  readonly checkers: Readonly<Record<string, Checker>>;
+  readonly warnings: readonly string[];
+  readonly errors?: readonly ErrorGroup[];
+}
+
+export function checkService(
+  spec: RunSpec,
+  history: readonly Operation[],
+  machine: MachineLoad,
+  serverErrors: ServerErrors | undefined,
+): ServiceChecks {
+  const { service, failoverMs } = spec.system;
+  if (service === undefined) {
+    return { checkers: {}, warnings: [] };
+  }
+
+  const requests = requestsOf(history);
+  const failures = failedRequests(requests, serverErrors);
+  const expected = service.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+  const run: ServiceRun = {
+    history,
+    successes: requests.filter(({ completion }) => completion.type === 'ok'),
+    failures: failures.filter((failure) => !isExpected(failure, expected)),
+    disruptions: disruptionsOf(history, { nodes: spec.nodes, ...service }),
+    machine,
+    opTimeoutNs: spec.opTimeoutMs[0] * 1e6,
+    recoveryNs: Math.max(spec.recoveryTimeoutMs, failoverMs ?? 0) * 1e6,
+    failoverNs: service.fallbackMs * 1e6,
+  };
+
+  const { result, warnings } = checkErrors(run);
+  const shutdowns = checkShutdowns(run);
+  return {
+    checkers: { errors: () => result, ...(shutdowns && { shutdowns: () => shutdowns }) },
+    warnings: [...warnings, ...shutdownWarnings(run, { isSimulated: spec.backend === 'sim' })],
+    errors: groupErrors(failures),
+  };
+}
+
+/** Users copy their patterns from an anomaly or from a summary, so both forms match. */
+function isExpected(failure: FailedRequest, patterns: readonly RegExp[]): boolean {
+  return patterns.some((pattern) =>
+    [failure.message, messagePattern(failure)].some((text) => text.search(pattern) >= 0),
+  );
+}

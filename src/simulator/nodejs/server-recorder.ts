@@ -1,0 +1,114 @@
+// Fills a process's `ServerLog`. Frameworks catch a handler's error, and often hide it from the
+// client. But they log its stack trace just before or after they respond, so the two are paired.
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { stripVTControlCharacters } from 'node:util';
+import { plural } from '../../base/format.ts';
+import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { ServerLog } from '../../system/server-log.ts';
+import { CallSites } from './call-sites.ts';
+
+/** A few turns of the event loop: Express logs in an immediate. */
+const pairingWindowNs = 30_000;
+const maxFrames = 20;
+
+/** The start of a stack frame, also inside a line of JSON. */
+const frameStart = /(?:\n|\\n) +at /;
+
+export class ServerRecorder {
+  readonly #log: ServerLog;
+  readonly #callSites: CallSites;
+  readonly #handles: ReadonlySet<object>;
+  readonly #accepted = new WeakMap<object, { readonly acceptedNs: number; readonly request: string }>();
+  /** The stack traces without a response yet, and the indices of the responses without a trace. */
+  #traces: { readonly time: number; readonly text: string }[] = [];
+  #responses: number[] = [];
+
+  /** `handles` are whatever keeps the process alive. */
+  constructor(log: ServerLog, project: string, handles: ReadonlySet<object>) {
+    this.#log = log;
+    this.#callSites = new CallSites(project);
+    this.#handles = handles;
+  }
+
+  onRequest({ method, url, socket }: IncomingMessage, response: ServerResponse): void {
+    const log = this.#log;
+    const accepted = { acceptedNs: log.nowNs(), request: `${method} ${url}` };
+    this.#accepted.set(response, accepted);
+    log.unanswered.add(accepted);
+    log.describeHandles ??= describeHandles.bind(null, this.#handles);
+    response.once('close', () => {
+      if (response.headersSent || socket.readableEnded || socket.errored) {
+        log.unanswered.delete(accepted);
+      }
+    });
+  }
+
+  onResponse(response: ServerResponse, status: number): void {
+    const accepted = this.#accepted.get(response);
+    if (accepted === undefined || response.socket?.destroyed !== false) {
+      return;
+    }
+    const { unanswered, errors, nowNs } = this.#log;
+    unanswered.delete(accepted);
+    if (status >= 500) {
+      const source = this.#callSites.source(callStack(this.onResponse, maxFrames));
+      this.#responses.push(errors.length);
+      errors.push({ time: nowNs(), request: accepted.request, status, source });
+      this.#pair();
+    }
+  }
+
+  onClose(address: { readonly port: number } | string | null): void {
+    if (typeof address === 'object' && address !== null) {
+      this.#log.closedPorts.add(address.port);
+    }
+  }
+
+  onOutput(text: string): void {
+    if (frameStart.test(text)) {
+      this.#traces.push({ time: this.#log.nowNs(), text });
+      this.#pair();
+    }
+  }
+
+  #pair(): void {
+    const { errors, nowNs } = this.#log;
+    const isRecent = ({ time }: { readonly time: number }): boolean => nowNs() - time <= pairingWindowNs;
+    this.#traces = this.#traces.filter(isRecent);
+    this.#responses = this.#responses.filter((index) => isRecent(errors[index]!));
+    if (this.#traces.length === 0 || this.#responses.length === 0) {
+      return;
+    }
+
+    const index = this.#responses.shift()!;
+    const error = errors[index]!;
+    const text = stripVTControlCharacters(this.#traces.pop()!.text).replaceAll('\\n', '\n');
+    const source = this.#callSites.source(parseStack(text)) ?? error.source;
+    errors[index] = { ...error, logged: headingOf(text), source };
+  }
+}
+
+/** The line above the first frame, without what a logger has put before the error's name. */
+function headingOf(trace: string): string {
+  const line = trace.split(frameStart)[0]!.trimEnd().split('\n').at(-1)!;
+  const unwrapped = line.replace(/^.*":\s*"/, '');
+  return /\b\w*(?:error|exception)(?: \[\w+\])?: .*/i.exec(unwrapped)?.[0] ?? unwrapped.trim();
+}
+
+/** Such as `2 connections to port 5432` and `1 timer`. */
+function describeHandles(handles: ReadonlySet<object>): string[] {
+  const names = [...handles].map(nameOfHandle);
+  return [...new Set(names)].map((name) => {
+    const count = names.filter((other) => other === name).length;
+    return name.replace(/^\w+/, (noun) => plural(count, noun));
+  });
+}
+
+function nameOfHandle(handle: Partial<Socket> & { readonly server?: unknown; readonly listening?: boolean }): string {
+  if (handle.remotePort !== undefined) {
+    return handle.server ? 'connection from clients' : `connection to port ${handle.remotePort}`;
+  }
+  return handle.listening ? 'server' : 'timer';
+}
