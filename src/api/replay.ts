@@ -198,7 +198,8 @@ function changedDumps(original: TestRecord, replay: TestRecord) {
 /** If only the data has changed, a failure that does not recur must not pass for fixed. */
 function dumpMismatch({ test, historySha256 }: SimulatedOriginal, run: StoredRun): ChaosError | null {
   const dump = changedDumps(test, run.test).find(({ isSameProject }) => isSameProject);
-  if (dump === undefined || historySha256 === null || run.historySha256 === historySha256) {
+  const differs = historySha256 !== null && run.historySha256 !== historySha256;
+  if (dump === undefined || !differs || isDifferentBuild(test.versions)) {
     return null;
   }
   const cause = `the migration command left other data in ${dump.name} than for the original run`;
@@ -220,7 +221,8 @@ function summarizeExactReplays(
   const diverged = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
   if (results !== null && codeChanged && diverged !== undefined) {
     const [dump] = changedDumps(test, diverged.test);
-    const changed = dump === undefined ? 'the code' : `the initial data of ${dump.name}`;
+    const data = dump === undefined ? '' : ` (or the initial data of ${dump.name})`;
+    const changed = `the code${data}`;
     const summary = `${changed} has changed since the original run: ${compareVerdicts(results, diverged.results)}`;
     return { summary, ...counts, reproduced: isReproduced(results, diverged.results) };
   }

@@ -21,9 +21,11 @@ export function lazyStack(callee: (...args: never[]) => unknown, maxFrames: numb
 /** Programs and test runners may have changed the settings of `Error`, so override them briefly. */
 function withPlainStacks<Value>(maxFrames: number, call: () => Value): Value {
   const { stackTraceLimit, prepareStackTrace } = Error;
-  Object.assign(Error, { stackTraceLimit: maxFrames, prepareStackTrace: undefined });
+  Reflect.set(Error, 'stackTraceLimit', maxFrames);
+  Reflect.set(Error, 'prepareStackTrace', undefined);
   const value = call();
-  Object.assign(Error, { stackTraceLimit, prepareStackTrace });
+  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+  Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
   return value;
 }
 

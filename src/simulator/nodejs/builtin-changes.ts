@@ -5,7 +5,7 @@
 // not report assignments, and comparing all built-in objects after each turn would cost more than
 // the turn. A turn therefore compares only:
 //
-// - all of them, if it loads a module;
+// - the common ones, if it loads a module;
 // - those that it passes to a function such as `Object.defineProperty`;
 // - the properties that the process has changed before, or that its own source assigns by name.
 //
@@ -13,7 +13,7 @@
 
 import { EventEmitter } from 'node:events';
 import { ClientRequest, IncomingMessage, OutgoingMessage } from 'node:http';
-import { Duplex, Readable, Stream, Writable } from 'node:stream';
+import { Duplex, PassThrough, Readable, Stream, Transform, Writable } from 'node:stream';
 import { getOrCreate } from '../../base/multimap.ts';
 import { AddedProperty } from './added-property.ts';
 
@@ -29,7 +29,10 @@ const globalObjectNames = [
 
 const nodeClasses = [EventEmitter, Stream, Readable, Writable, Duplex, IncomingMessage, OutgoingMessage, ClientRequest];
 
-/** Filled by `patchReflection`, because `Date` is replaced before that. */
+const webClasses = [Blob, ReadableStream, WritableStream, TransformStream, TextDecoder, TextEncoder, DOMException];
+
+// These are filled by `patchReflection`, because `Date` is replaced before that.
+const commonBuiltins = new Set<object>();
 const builtins = new Set<object>();
 
 /** Undefined if the property is absent. */
@@ -65,6 +68,7 @@ export class BuiltinChanges {
   readonly #snapshots = new Map<object, Map<PropertyKey, Descriptor>>();
   readonly #isProgram: boolean;
   #hasEnded = false;
+  #isLoading = false;
 
   /**
    * Only a program pays for hiding what others have added from the operator `in`. For the rest,
@@ -120,8 +124,9 @@ export class BuiltinChanges {
 
   /** Call this before a module runs, with the properties that its source assigns. */
   watchModule(assigned: readonly Property[]): void {
-    if (this.#snapshots.size < builtins.size) {
-      for (const owner of builtins) {
+    if (!this.#isLoading) {
+      this.#isLoading = true;
+      for (const owner of commonBuiltins) {
         this.watch(owner);
       }
     }
@@ -160,6 +165,7 @@ export class BuiltinChanges {
       }
     }
     this.#snapshots.clear();
+    this.#isLoading = false;
   }
 
   #track(owner: object, key: PropertyKey, shared: Descriptor): void {
@@ -228,6 +234,13 @@ type GetProcess = () => {
 export function patchReflection(currentProcess: GetProcess): void {
   const typedArray = Object.getPrototypeOf(Uint8Array);
   for (const owner of [...globalObjectNames.map((name) => Reflect.get(globalThis, name)), typedArray, ...nodeClasses]) {
+    commonBuiltins.add(owner).add(owner.prototype ?? owner);
+  }
+  // Getters are skipped, because they would load parts of Node.
+  const classes = [globalThis, Intl]
+    .flatMap((namespace) => Object.values(Object.getOwnPropertyDescriptors(namespace as object)))
+    .flatMap(({ value }) => (typeof value === 'function' ? [value] : []));
+  for (const owner of [...commonBuiltins, ...classes, ...webClasses, Transform, PassThrough]) {
     builtins.add(owner).add(owner.prototype ?? owner);
   }
 

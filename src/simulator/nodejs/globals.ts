@@ -197,7 +197,7 @@ function createAtomics({ machine }: SimProcess): object {
     }
     return outcome;
   };
-  return Object.assign(Object.create(Atomics), { wait });
+  return Object.assign(Object.create(Atomics), { wait, waitAsync: stubFunction('Atomics.waitAsync') });
 }
 
 /**

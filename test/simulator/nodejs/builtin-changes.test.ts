@@ -21,6 +21,7 @@ const boots = ['a101', 'a102', 'b101'];
 it.each([
   ['BigInt.prototype', `Object.defineProperty(BigInt.prototype, 'mark', { value: me })`],
   ['Array.prototype', 'Object.defineProperties(Array.prototype, { mark: { get: () => me } })'],
+  ['DataView.prototype', `Object.defineProperty(DataView.prototype, 'mark', { value: me })`],
   ['Date', `Reflect.defineProperty(Date, 'mark', { value: me })`],
   ['Error.prototype', 'Object.assign(Error.prototype, { mark: me })'],
   ['String.prototype', 'String.prototype.mark ??= me'],

@@ -36,7 +36,7 @@ export interface MigrationCommand {
    * Variables that override the system's `environment`. The temporary server is reached through
    * `DATABASE_URL`, `PGHOST` and `PGPORT`, and through every PostgreSQL URL in a variable or a
    * `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP
-   * connections fail. On Linux, so do those of any program (SECURITY.md).
+   * connections fail. Where Linux allows namespaces, so do those of any program (SECURITY.md).
    */
   readonly environment?: Readonly<Record<string, string>>;
 }

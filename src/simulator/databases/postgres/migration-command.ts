@@ -220,7 +220,7 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   const connection = isConnected ? '' : `, without connecting to ${job.host}`;
   const plainOutput = stripVTControlCharacters(output).trim() || 'none';
   const remedy =
-    `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}. ` +
+    `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}, so it cannot download. ` +
     'Adjust `command`, `cwd` or `environment` in `migrations`.';
   throw migrationError(job.command, `${ending}${connection}. Output: ${plainOutput}`, remedy);
 }
