@@ -169,8 +169,8 @@ export interface SystemDefinition<Options extends string = string> {
    * `/status 503.*could not serialize/`. They are matched against messages as summaries show them.
    * Any other 5xx, lost connection or timeout that no fault explains makes a run invalid.
    *
-   * A system is a service if it has no `status`, and either `dependencies`, or a `program` and one
-   * or two `nodes`. This field makes any system one, even if it is empty.
+   * A system is a service if it has no `status`, and two of these: a `program`, `dependencies`,
+   * and at most two `nodes`. This field makes any system one, even if it is empty.
    */
   readonly expectedErrors?: readonly RegExp[];
   /**
@@ -522,11 +522,14 @@ export function optionalDependenciesOf(system: SystemDefinition): readonly strin
 
 /** Whether every error of a system needs an explanation. See `expectedErrors`. */
 export function isService(system: SystemDefinition): boolean {
-  const { expectedErrors, status, program, nodes = Infinity } = system;
+  const { expectedErrors, status, program, nodes } = system;
   if (expectedErrors !== undefined || optionalDependenciesOf(system).length > 0) {
     return true;
   }
-  return status === undefined && (dependenciesOf(system).size > 0 || (program !== undefined && nodes <= 2));
+  const dependencyCount = dependenciesOf(system).size;
+  const nodeCount = nodes ?? (existingNodesOf(system)?.names.length ?? Infinity) - dependencyCount;
+  const signs = [program !== undefined, dependencyCount > 0, nodeCount <= 2];
+  return status === undefined && signs.filter(Boolean).length >= 2;
 }
 
 /** Whether the program on this machine is restarted after it has exited with an error. */

@@ -7,7 +7,7 @@ import type { ServerError } from '../checker/health/failed-requests.ts';
 export class ServerLog {
   readonly nowNs: () => number;
   readonly errors: ServerError[];
-  /** The requests that have got no response, unless their clients have left. */
+  /** The requests that have no complete response, unless their clients have left. */
   readonly unanswered = new Set<{ readonly acceptedNs: number }>();
   readonly closedPorts = new Set<number>();
   /** Describes what keeps the process alive. Null unless it is a Node.js program with a server. */

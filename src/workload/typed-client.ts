@@ -1,6 +1,7 @@
 import { present } from '../base/assert.ts';
 import { asChaosError } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports/clock.ts';
+import { lateRefusalNote } from '../checker/health/failed-requests.ts';
 import { notSentCode } from '../checker/health/unsent.ts';
 import type { OperationError } from '../history/operation.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest, leaderHintOf } from '../system/tested-node.ts';
@@ -195,7 +196,7 @@ async function toCompletion(
     if (!mayHaveTakenEffect(requests, { isNotLeader: leaderHint !== undefined })) {
       return { completion: { type: 'fail', error }, leaderHint };
     }
-    const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
+    const message = `${error.message}, ${lateRefusalNote}`;
     return { completion: { type: 'info', error: { ...error, message } } };
   }
 }

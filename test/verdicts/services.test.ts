@@ -9,7 +9,7 @@ import { drawnSpecOf } from '../support/spec.ts';
 /** Simulates the first run that a default swarm has of a scenario. */
 async function resultsOf(name: string, style: string, scenario: string) {
   const system = await loadSystem(join(import.meta.dirname, `accuracy/systems/${name}.mjs`));
-  const request = { backend: 'sim', system, systemOptions: { style } } as const;
+  const request = { backend: 'sim', system, nodeCount: name === 'deployed' ? 1 : 2, systemOptions: { style } } as const;
   const specs = Array.from({ length: 17 }, (_, index) => drawnSpecOf(request, index + 1));
   const spec = specs.find((candidate) => candidate.scenario === scenario)!;
   const { results } = await simulateRun(spec, { system: system.definition });

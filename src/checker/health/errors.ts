@@ -4,7 +4,8 @@
 // - the start of its node;
 // - a fault or crash, until the service has had time to recover;
 // - a pooled connection that an earlier fault has broken;
-// - for timeouts only: late writes, a busy machine, or more load than the service can take.
+// - late writes, if they may have made something time out;
+// - for timeouts only: a busy machine, or more load than the service can take.
 //
 // A node that never serves again is left to the check of recovery.
 
@@ -66,10 +67,11 @@ export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; 
     const kind = failure.kind === 'timeout' ? 'unexplained-timeout' : 'unexplained-error';
     anomalies.add(kind, failure.completion.index, () => toAnomaly(failure, run));
   }
+  const remedy = anomalies.count('unexplained-error') > 0 ? 'set expectedErrors' : 'raise --op-timeout';
   const reason =
     anomalies.total === 0
       ? 'no error was unexplained'
-      : `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, set expectedErrors`;
+      : `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy}`;
   return {
     result: { valid: anomalies.total === 0, reason, ...anomalies.result() },
     warnings: unexplained.length < suspects.length ? [overloadWarning] : [],
@@ -99,8 +101,7 @@ function isExplained(failure: FailedRequest, run: ServiceRun): boolean {
   if (kind === 'other' || isWaiting || message.includes(idleConnectionNote)) {
     return true;
   }
-  const mayBeTimeout = isTimeout(failure) || endNs - beginNs >= minInnerTimeoutNs;
-  if (mayBeTimeout && run.machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
+  if (mayBeTimeout(failure) && run.machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
     return true;
   }
   return run.disruptions.some((disruption) => explains(disruption, failure, run));
@@ -110,7 +111,7 @@ function explains(disruption: Disruption, failure: FailedRequest, run: ServiceRu
   const { kind, beginNs, injectedNs = Infinity, endNs } = disruption;
   switch (kind) {
     case 'delay':
-      return isTimeout(failure) && overlap(failure, { beginNs, endNs: endNs + run.opTimeoutNs });
+      return overlap(failure, withBackoff(disruption, run.recoveryNs)) && mayComeFromDelay(failure, run);
     case 'optional-outage':
       return (
         overlap(failure, { beginNs, endNs: injectedNs + run.failoverNs }) ||
@@ -131,6 +132,31 @@ function isTimeout({ kind, status, message }: FailedRequest): boolean {
   return kind === 'timeout' || status === 504 || /timed? ?out|deadline|in (the given )?time\b/i.test(message);
 }
 
+function mayBeTimeout(failure: FailedRequest): boolean {
+  return isTimeout(failure) || failure.endNs - failure.beginNs >= minInnerTimeoutNs;
+}
+
+/** The errors of a race or of a bug in the code, which slowness alone does not cause. */
+const logicError = /deadlock|serializ|duplicate key|constraint|TypeError|ReferenceError|Cannot read prop/i;
+
+/** A slow service may shed load, or hide a timeout, after which its circuit breaker fails fast. */
+function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boolean {
+  if (logicError.test(failure.message)) {
+    return false;
+  }
+  const soFar = failures.filter(({ kind, endNs }) => kind !== 'other' && endNs <= failure.endNs);
+  return failure.status === 503 || soFar.some(mayBeTimeout);
+}
+
+/** Whether a node's errors after the time to recover are too many, or have never let up. */
+function arePersistent(late: readonly FailedRequest[], { failures, recoveryNs }: ServiceRun): boolean {
+  const first = late[0]!;
+  const alike = failures
+    .filter(({ node, beginNs }) => node === first.node && beginNs >= first.beginNs - recoveryNs / 2)
+    .filter((failure) => messagePattern(failure) === messagePattern(first));
+  return late.length > maxStaleConnections || (late.length > 2 && alike.length > maxStaleConnections);
+}
+
 function withoutStaleConnections(failures: readonly FailedRequest[], run: ServiceRun): FailedRequest[] {
   const faults = run.disruptions.filter(({ kind }) => kind !== 'delay');
   const late = failures.filter(
@@ -139,7 +165,7 @@ function withoutStaleConnections(failures: readonly FailedRequest[], run: Servic
   );
   const stale = [...new Set(late.map(({ node }) => node))]
     .map((node) => late.filter((failure) => failure.node === node))
-    .filter(({ length }) => length <= maxStaleConnections)
+    .filter((ofNode) => !arePersistent(ofNode, run))
     .flat();
   return failures.filter((failure) => !stale.includes(failure));
 }

@@ -4,6 +4,10 @@
 import { formatCount } from '../../base/format.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { abbreviate, type ErrorGroup } from '../verdict.ts';
+import { declinedCodes } from './progress.ts';
+
+/** Ends the message of a refusal that leaves its operation's outcome unknown. */
+export const lateRefusalNote = 'but an earlier request of the same operation may have taken effect';
 
 /**
  * A 5xx response, as a simulated program sent it. It is not part of the history, which must stay
@@ -58,7 +62,7 @@ export function failedRequests(requests: readonly Request[], serverErrors?: Serv
   const unmatched = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, [...errors]]));
   return requests.flatMap((request) => {
     const { type, error } = request.completion;
-    if (type === 'ok' || error === undefined) {
+    if (type === 'ok' || error === undefined || declinedCodes.includes(error.code)) {
       return [];
     }
 
@@ -90,7 +94,7 @@ function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
     case 'connection-refused':
       return 'connection';
     default:
-      return type === 'info' && status >= 500 ? 'status' : 'other';
+      return type === 'info' && status >= 500 && !error?.message.includes(lateRefusalNote) ? 'status' : 'other';
   }
 }
 

@@ -32,7 +32,7 @@ const maxCitedFailures = 10;
  * Error codes that a healthy system uses to refuse an operation, because it found a different value
  * or another client holds the lock.
  */
-const declinedCodes: readonly string[] = ['cas-mismatch', 'held', 'declined'];
+export const declinedCodes: readonly string[] = ['cas-mismatch', 'held', 'declined'];
 
 /**
  * A client operation that counts as evidence for or against progress. Operations that a node can

@@ -49,7 +49,7 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
     }
 
     // An overloaded node has a backlog of requests that their clients have given up on.
-    const hasBacklog = run.failures.some(({ kind, endNs }) => kind === 'timeout' && endNs < beginNs);
+    const hasBacklog = run.history.some(({ error, time = 0 }) => error?.code === 'timeout' && time < beginNs);
     if (wasKilled && !hasBacklog) {
       anomalies.add('shutdown-timeout', index, () => ({
         sentence: `${subject}, but had to be killed ${formatElapsed(durationNs)} later${describeHandles(shutdown)}.`,

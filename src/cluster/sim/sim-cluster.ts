@@ -26,6 +26,7 @@ import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
+  isService,
   isSupervised,
   programOf,
   type SimulatedMachine,
@@ -74,6 +75,8 @@ import { clientHost, type Observers, SimNode, type SimulatedProgram } from './si
 const observerHost = 'observer';
 const observerSlotNs = 5e6;
 const readyPollMs = 50;
+/** A service that is draining is blamed if it has to be killed, so it gets Kubernetes' 30 s. */
+const drainingGraceMs = 30_000;
 /**
  * How long programs run on after a start with obstacles, to reach those in their first background
  * work.
@@ -331,7 +334,14 @@ export class SimCluster implements Cluster {
   terminate(name: string): Promise<void> {
     const node = this.#node(name);
     return this.clock.promise((resolve) => {
-      const killTimer = this.clock.setTimer(terminationGraceMs, () => node.stop('killed'));
+      const kill = (): void => node.stop('killed');
+      let killTimer = this.clock.setTimer(terminationGraceMs, () => {
+        if (node.hasClosedServer && isService(this.system)) {
+          killTimer = this.clock.setTimer(drainingGraceMs - terminationGraceMs, kill);
+        } else {
+          kill();
+        }
+      });
       node.terminate(() => {
         killTimer.cancel();
         resolve();

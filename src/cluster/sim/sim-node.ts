@@ -157,6 +157,11 @@ export class SimNode {
     this.#work = [...this.pendingWork, { ...work, node: name, startNs: this.#program.clock.nowNs(), isPending }];
   }
 
+  /** Whether a Node.js program has closed the clients' server since it got SIGTERM. */
+  get hasClosedServer(): boolean {
+    return this.#serverLog?.closedPorts.has(this.#program.system.port) === true;
+  }
+
   get #isTerminating(): boolean {
     return this.#exitListeners.length > 0;
   }
@@ -397,7 +402,7 @@ export class SimNode {
       this.#observers.onShutdown({
         node: this.name,
         durationNs: nowNs() - signalNs,
-        closedServer: closedPorts.has(this.#program.system.port),
+        closedServer: this.hasClosedServer,
         wasKilled,
         handles: wasKilled ? describeHandles() : [],
         unansweredNs: [...unanswered].map(({ acceptedNs }) => acceptedNs - signalNs),

@@ -43,7 +43,7 @@ export interface ScenarioContext extends SystemConfig {
   readonly backend: 'docker' | 'sim';
   readonly bug: BugPreset | undefined;
   /** The user's own settings. A plan's faults must be among these nemeses, and fit this time. */
-  readonly given: Pick<Settings, 'timeLimitMs' | 'rate'> & {
+  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'recoveryTimeoutMs'> & {
     readonly nodeCount?: number | undefined;
     readonly nemeses?: readonly NemesisSpec[] | undefined;
   };

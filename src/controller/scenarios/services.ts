@@ -163,7 +163,7 @@ export function dependencyRestart(turn: Turn): Plan {
     nemeses: [nemesisSpec('kill', { nodes, signal: 'term', at: 5, for: 1 })],
     rate: 8,
     latencyUs: { link: [50, 500] },
-    timeLimitMs: 60_000,
+    timeLimitMs: Math.max(turn.given.recoveryTimeoutMs ?? recoveryTimeoutMs, turn.system.failoverMs ?? 0) + 25_000,
     recoveryTimeoutMs,
   };
 }
@@ -174,13 +174,15 @@ export function optionalOutage(turn: Turn): Plan | null {
   const nodes = cycle(optionalDependenciesOf(system), round);
   // A server that runs outside the simulation has no simulated disk to erase.
   const data = dependenciesOf(system).get(nodes)?.chooseServer === undefined ? 'erase' : 'keep';
-  const forS = (system.failoverMs ?? optionalFailoverMs) / 1000 + 7;
+  const forS = (system.failoverMs ?? optionalFailoverMs) / 1000 + 12;
   const nemeses = [
     nemesisSpec('kill', { nodes, signal: 'term', data, at: 3, for: forS }),
     nemesisSpec('partition', { nodes, at: 3 + 2 * forS, for: forS }),
   ].filter(({ name }) => allows(turn, name));
   const timeLimitMs = Math.ceil(5 + 3 * forS) * 1000;
-  return nemeses.length === 0 ? null : { nemeses, rate: 10, latencyUs: { link: [50, 500] }, timeLimitMs };
+  // A request may wait for several calls to time out before it falls back.
+  const opTimeoutMs = [5000, 5000] as const;
+  return nemeses.length === 0 ? null : { nemeses, rate: 10, opTimeoutMs, latencyUs: { link: [50, 500] }, timeLimitMs };
 }
 
 function cycle<Item>(items: readonly Item[], index: number): Item {

@@ -38,8 +38,14 @@ export class ServerRecorder {
     this.#accepted.set(response, accepted);
     log.unanswered.add(accepted);
     log.describeHandles ??= describeHandles.bind(null, this.#handles);
+    // Unlike `finish`, this event precedes an exit that follows `end()` at once.
+    response.once('prefinish', () => {
+      if (!socket.destroyed) {
+        log.unanswered.delete(accepted);
+      }
+    });
     response.once('close', () => {
-      if (response.headersSent || socket.readableEnded || socket.errored) {
+      if (socket.readableEnded || socket.errored) {
         log.unanswered.delete(accepted);
       }
     });
@@ -50,8 +56,7 @@ export class ServerRecorder {
     if (accepted === undefined || response.socket?.destroyed !== false) {
       return;
     }
-    const { unanswered, errors, nowNs } = this.#log;
-    unanswered.delete(accepted);
+    const { errors, nowNs } = this.#log;
     if (status >= 500) {
       const source = this.#callSites.source(callStack(this.onResponse, maxFrames));
       this.#responses.push(errors.length);
