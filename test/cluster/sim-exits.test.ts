@@ -39,6 +39,7 @@ function singleNodeCluster() {
       obstacles: new Obstacles(() => undefined),
       onUnsupported: () => false,
       onCrash: (crash) => crashes.push(crash),
+      onShutdown: () => undefined,
     },
   );
   const disks: DiskFaults = createDiskFaults(() => node);

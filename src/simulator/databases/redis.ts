@@ -13,8 +13,8 @@ export type RedisSettings = Readonly<Record<string, string>>;
  * A Redis server for use in a system's `dependencies`. This is the real Redis 7.0: Docker runs use
  * the Debian package, and simulations use a WebAssembly build. Unspecified settings keep Redis's
  * defaults, under which a killed server loses data. Faults kill the server only if `settings` make
- * it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`. Swarms also restart it with
- * SIGTERM, on which it saves its data, unless `save: ''` leaves it without any persistence.
+ * it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`. Swarms also restart
+ * it with SIGTERM, on which it saves its data, unless it has no persistence at all.
  */
 export function redis(settings: RedisSettings = {}): Dependency & { readonly port: number } {
   const { port = '6379', ...otherSettings } = settings;
