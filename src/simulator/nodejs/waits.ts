@@ -98,7 +98,9 @@ export class Waits {
     // Of the calls that were suspended together, the innermost one was the first.
     const own = promises.filter(({ source }) => source !== undefined);
     const innermost = own.find(({ timeNs }) => timeNs === own.at(-1)?.timeNs);
-    const [maker = ''] = promises.findLast(({ isContinuation }) => !isContinuation)?.frames ?? [];
+    // A later promise may belong to a connection that was opened meanwhile.
+    const awaited = promises.filter(({ timeNs }) => timeNs <= (innermost?.timeNs ?? timeNs));
+    const [maker = ''] = awaited.findLast(({ isContinuation }) => !isContinuation)?.frames ?? [];
     const promise = this.#callSites.source([maker]) ?? /.*\/node_modules\/(?!raft-chaos\/)(.*):\d+$/.exec(maker)?.[1];
     return { client: handler?.client, source: innermost?.source, promise, sinceNs: promises.at(-1)?.timeNs };
   }

@@ -108,7 +108,8 @@ export class StallExplainer {
     const { count, last } = loop;
     const ending = `the last of ${plural(count, 'such call')}, at ${formatElapsed(last.sentNs)}, ${describeOutcome(last)}`;
     const wait = waits.at(-1);
-    const isStuck = wait?.source !== undefined && time - (wait.sinceNs ?? time) >= minAgeNs;
+    // Much code rightly waits for ever, so only a wait for this very call is told.
+    const isStuck = wait?.source !== undefined && wait.source === last.message.source;
     return [
       `${node} stops sending ${quoteCall(last)}: ${ending}`,
       ...(isStuck ? [`it ${describeAwait(wait, time)}`] : []),
