@@ -7,8 +7,9 @@ import { specOf } from '../support/spec.ts';
 
 const module = join(import.meta.dirname, '../support/hanging/system.mjs');
 
-async function simulate(style: string, nemesis: string) {
-  const system = await loadSystem(module);
+async function simulate(style: string, nemesis: string, expectedErrors: RegExp[] = []) {
+  const loaded = await loadSystem(module);
+  const system = { ...loaded, definition: { ...loaded.definition, expectedErrors } };
   const spec = specOf({ backend: 'sim', system, timeLimitMs: 3000, rate: 20, nemeses: [nemesis] }, 1);
   const options = { ...spec, system: { ...spec.system, options: { style } } };
   const { results } = await simulateRun(options, { system: system.definition });
@@ -26,6 +27,11 @@ it.each([
   ['timeout', { hangs: 0, isWarned: false }],
 ])('judges a handler of the style %s', async (style, expected) => {
   expect(await simulate(style, 'power:nodes=backend:at=1.5:for=0.5')).toEqual(expected);
+});
+
+it('accepts a hang whose timeout is expected', async () => {
+  const { hangs } = await simulate('forgets', 'power:nodes=backend:at=1.5:for=0.5', [/generate: timed out/]);
+  expect(hangs).toBe(0);
 });
 
 it.each([

@@ -42,7 +42,7 @@ export const optionalFailoverMs = 3000;
 const maxStaleConnections = 10;
 
 /** The operations that may rightly wait for another client. */
-const blockingOperations = ['acquire', 'dequeue', 'poll', 'watch'];
+export const blockingOperations = ['acquire', 'dequeue', 'poll', 'watch'];
 
 /** Queues grow gradually, so successes take this share of the timeout before any exceeds it. */
 const slowRatio = 0.25;

@@ -1,13 +1,14 @@
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
-import { lastEvent } from '../../history/events.ts';
-import { clientPairs, type Operation } from '../../history/operation.ts';
+import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
+import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
+import { blockingOperations } from './errors.ts';
 
 /**
  * Reports each request or cron job that never ended as a `hang`, unless a half-open connection may
- * be the reason. Returns null if there is none.
+ * be the reason, or its operation may block or is expected to time out. Null if there is none.
  */
-export function checkHangs(history: readonly Operation[]): CheckerResult | null {
+export function checkHangs(history: readonly Operation[], expectedErrors: readonly RegExp[]): CheckerResult | null {
   const event = lastEvent(history, 'hangs');
   const hangs = event?.value.hangs.filter(({ halfOpen }) => halfOpen === undefined) ?? [];
   if (event === undefined || hangs.length === 0) {
@@ -16,9 +17,13 @@ export function checkHangs(history: readonly Operation[]): CheckerResult | null 
 
   const wait = formatDuration(event.value.waitedMs * 1e6);
   const timedOut = clientPairs(history).filter(({ completion }) => completion?.error?.code === 'timeout');
+  const excused = timedOut.filter(({ invocation }) => mayWait(invocation, expectedErrors));
   const found = new AnomalyCollector();
   for (const { node, request, ageNs } of hangs.sort((a, b) => b.ageNs - a.ageNs)) {
     const startNs = Math.max(0, (event.time ?? 0) - ageNs);
+    if (excused.some((pair) => mayHaveSent(pair, node, startNs))) {
+      continue;
+    }
     const call = timedOut.findLast(({ invocation }) => invocation.node === node && (invocation.time ?? 0) <= startNs);
     const { index } = call?.invocation ?? event;
     const start = formatElapsed(startNs);
@@ -29,12 +34,38 @@ export function checkHangs(history: readonly Operation[]): CheckerResult | null 
     const sentence = `${problem} after ${wait} without faults.`;
     found.add('hang', index, () => ({ sentence, operations: [index], nodes: [node], details: { startNs } }));
   }
-  const reason = `${plural(hangs.length, 'request or job', 'requests or jobs')} never ended`;
-  return { valid: false, reason, ...found.result() };
+  const reason = `${plural(found.total, 'request or job', 'requests or jobs')} never ended`;
+  return found.total === 0 ? null : { valid: false, reason, ...found.result() };
+}
+
+function mayWait({ f }: Operation, expectedErrors: readonly RegExp[]): boolean {
+  return blockingOperations.includes(f) || expectedErrors.some((pattern) => `${f}: timed out`.search(pattern) >= 0);
+}
+
+/** A partition can delay a request until after its operation has timed out. */
+function mayHaveSent({ invocation }: Pair, node: string, arrivedNs: number): boolean {
+  return invocation.node === node && (invocation.time ?? 0) <= arrivedNs;
+}
+
+const slowConvergenceNs = 120e9;
+const slowConvergenceWarning =
+  'the final state was right only after more than two minutes, as when a job or a stale cache entry expires: if that is too late, set convergenceMs';
+
+/** Warns of waits that ended late, or that a half-open connection excuses. */
+export function waitWarnings(history: readonly Operation[]): string[] {
+  const tookLong = (name: 'convergence' | 'final-checks', { index, time = 0 }: Operation): boolean => {
+    const start = history.findLast((operation) => operation.index < index && isEventStart(operation, name));
+    return time - (start?.time ?? time) > slowConvergenceNs;
+  };
+  const reads = eventsOf(history, 'convergence').filter(({ value }) => value === 'converged');
+  const checks = eventsOf(history, 'final-checks').filter(({ value }) => value.every((each) => each.violations === 0));
+  const isSlow =
+    reads.some((end) => tookLong('convergence', end)) || checks.some((end) => tookLong('final-checks', end));
+  return [...halfOpenWarnings(history), ...(isSlow ? [slowConvergenceWarning] : [])];
 }
 
 /** The sentences name no serving node and no count, so that a swarm can group them. */
-export function halfOpenWarnings(history: readonly Operation[]): string[] {
+function halfOpenWarnings(history: readonly Operation[]): string[] {
   const warnings = (lastEvent(history, 'hangs')?.value.hangs ?? [])
     .filter(({ halfOpen }) => halfOpen !== undefined)
     .map(({ node, request, halfOpen }) => {

@@ -24,14 +24,14 @@ export function isReplicated(system: SystemDefinition, nodes: readonly string[],
 
 /**
  * Prefers a connection that the node has opened. One of a dependency counts too: a database keeps
- * the locks of a client that has vanished, and another service may be blocked itself.
+ * the locks of a client that has vanished, and a worker or another service may be blocked itself.
  */
 export function findHalfOpenConnection(
   network: MemoryNetwork,
   node: string,
   dependencies: readonly string[],
 ): string | undefined {
-  for (const host of [node, ...dependencies.filter((name) => network.portsUsed(node, name).length > 0)]) {
+  for (const host of [node, ...dependencies]) {
     const socket = network.halfOpenSockets(host).find(({ isServer }) => host !== node || !isServer);
     if (socket !== undefined) {
       const owner = host === node ? 'its' : `${host}'s`;

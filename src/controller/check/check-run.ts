@@ -18,7 +18,7 @@ import { coverageWarnings, notTried, skippedFeatures } from '../../checker/healt
 import { extractFaults } from '../../checker/health/faults.ts';
 import { checkFinalChecks } from '../../checker/health/final-checks.ts';
 import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
-import { checkHangs, halfOpenWarnings } from '../../checker/health/hangs.ts';
+import { checkHangs, waitWarnings } from '../../checker/health/hangs.ts';
 import { checkLogMatches } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
@@ -152,7 +152,8 @@ function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine:
 function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const logs = lastEvent(history, 'node-logs');
   const driverErrors = checkDriverErrors(history);
-  const hangs = checkHangs(history);
+  const expectedErrors = spec.system.service?.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+  const hangs = checkHangs(history, expectedErrors ?? []);
 
   const checkers: Record<string, Checker> = {};
   if (hasFinalChecks(spec)) {
@@ -197,7 +198,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...uncheckedRules(history),
     ...restartWarnings(history),
     ...damageWarnings(history),
-    ...halfOpenWarnings(history),
+    ...waitWarnings(history),
     ...joinWarnings(history),
     ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
     ...coverage,

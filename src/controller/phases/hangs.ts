@@ -14,17 +14,22 @@ import { longWaitMs } from './convergence.ts';
  */
 const halfOpenTimeoutMs = 75_000;
 const minPauseMs = 10;
+/** TCP may take two minutes to retransmit after a long outage. */
+const minTimeoutMs = 150_000;
+/** In a longer wait, data and sessions may expire, which later reads would take for a loss. */
+const maxHarmlessWaitMs = 10_000;
 
 export function hangTimeoutMsOf({ system }: RunSpec): number {
-  return Math.max(longWaitMs, system.convergenceMs ?? 0);
+  return Math.max(minTimeoutMs, system.convergenceMs ?? longWaitMs);
 }
 
 /**
  * Waits for work to end, and records a `hangs` event if some does not. Resolves to whether all of
- * it has ended, or is explained by a half-open connection.
+ * it has ended soon enough for more reads.
  */
 export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): Promise<boolean> {
   const { cluster, options, interrupt } = run;
+  run.context.onPhase('quiet time');
   let waitedMs = 0;
   while (!interrupt.requested) {
     const hangs = work
@@ -36,14 +41,14 @@ export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): 
         halfOpen: cluster.findHalfOpenConnection?.(node),
       }));
     if (hangs.length === 0) {
-      return true;
+      return waitedMs <= maxHarmlessWaitMs;
     }
 
     const areExplained = hangs.every(({ halfOpen }) => halfOpen !== undefined);
     const remainingMs = (areExplained ? halfOpenTimeoutMs : hangTimeoutMsOf(options)) - waitedMs;
     if (remainingMs <= 0) {
       recordEvent(run.record, 'hangs', { waitedMs, hangs });
-      return areExplained;
+      return false;
     }
 
     const pauseMs = Math.min(remainingMs, Math.max(minPauseMs, Math.ceil(waitedMs / 4)));

@@ -89,7 +89,7 @@ function needsFullTimeouts(task: TrialTask, results: Results, history: readonly 
   if (skipConfirmation || !hasFailure(results, failure)) {
     return false;
   }
-  const shortensFinalChecks = shortensConvergence && (failure === 'final-check' || failure === 'diverged');
+  const shortensFinalChecks = shortensConvergence && ['final-check', 'diverged', 'hang'].includes(failure);
   return timedOutEarly || shortensFinalChecks || shortensRecovery(task);
 }
 

@@ -6,6 +6,7 @@ import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { overloadWarning } from '../../checker/health/errors.ts';
 import { failedRequests, groupErrors, requestsOf } from '../../checker/health/failed-requests.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
+import { waitWarnings } from '../../checker/health/hangs.ts';
 import { abruptExitWarning } from '../../checker/health/shutdowns.ts';
 import { type ErrorGroup, firstOfEachKind, type OutcomeCounts, type Validity } from '../../checker/verdict.ts';
 import { type FindingSummary, summarizeFindings } from '../../controller/failure.ts';
@@ -84,7 +85,12 @@ export default async function executeSwarmTask(
     summary,
     ...run,
     operations: withHistory ? operations : undefined,
-    warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...serviceWarnings, ...skippedFeatures(operations)],
+    warnings: [
+      ...(hasRestarts(results) ? [restartsWarning] : []),
+      ...serviceWarnings,
+      ...waitWarnings(operations),
+      ...skippedFeatures(operations),
+    ],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     outcomes: { ok, fail, info },
     // A monitor inside the nodes checks their errors, so a list of them would only be noise.

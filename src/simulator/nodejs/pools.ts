@@ -6,20 +6,25 @@
 
 import { isPromise } from 'node:util/types';
 import type { TracedLoan } from '../tracing/stall-explainer.ts';
-import type { SimProcess } from './sim-process.ts';
+import type { CallSites } from './call-sites.ts';
 
 const takingMethods = ['acquire', 'connect', 'getConnection'];
 const returningMethods = ['release', 'releaseConnection', 'destroy'];
 
+export interface Borrower {
+  readonly isServing: boolean;
+  readonly callSites: CallSites | null;
+}
+
 /** The loans of one traced process. */
 export class PoolLoans {
-  readonly #process: SimProcess;
+  readonly #process: Borrower;
   readonly #nowNs: () => number;
   /** The line that asked for each promised connection. */
   readonly #requests = new WeakMap<object, string | undefined>();
   readonly #loans = new Map<unknown, TracedLoan>();
 
-  constructor(process: SimProcess, nowNs: () => number) {
+  constructor(process: Borrower, nowNs: () => number) {
     this.#process = process;
     this.#nowNs = nowNs;
   }

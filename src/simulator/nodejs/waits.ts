@@ -6,15 +6,20 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
 import { lazyStack, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { SimulatedMachine } from '../../system/definition.ts';
 import type { TracedWait, TracedWaits } from '../tracing/stall-explainer.ts';
 import type { CallSites } from './call-sites.ts';
 import { isCurrentProcess } from './current.ts';
-import { PoolLoans } from './pools.ts';
-import type { ProgramMachine, SimProcess } from './sim-process.ts';
+import { type Borrower, PoolLoans } from './pools.ts';
 
 const maxFrames = 12;
 /** The number of promises of one handler that are examined, starting with the latest. */
 const maxExamined = 200;
+
+interface TracedProcess extends Borrower {
+  readonly name: string;
+  readonly machine: Pick<SimulatedMachine, 'eventLoop'>;
+}
 
 interface Handler {
   /** The client's end of the connection, such as `clients:32768`. */
@@ -37,7 +42,7 @@ export class Waits {
   #handlers: Handler[] = [];
   readonly #callSites: CallSites;
 
-  constructor(process: SimProcess, callSites: CallSites, trace: NonNullable<ProgramMachine['trace']>) {
+  constructor(process: TracedProcess, callSites: CallSites, trace: NonNullable<SimulatedMachine['trace']>) {
     this.#callSites = callSites;
     this.loans = new PoolLoans(process, () => trace.nowNs());
 

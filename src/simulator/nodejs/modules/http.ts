@@ -169,12 +169,13 @@ export function createHttpServerClass(
 
 function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, response: http.ServerResponse): void {
   const { socket, method, url } = request;
+  const { bytesWritten } = socket;
   const peer = getTransport(socket)?.simulatedPeer;
   if (peer === undefined) {
     return;
   }
   // A stream of events never ends, and a client that has left needs no response.
-  const isStream = () => response.headersSent && !response.hasHeader('content-length');
+  const isStream = () => socket.bytesWritten > bytesWritten && !response.hasHeader('content-length');
   const isPending = () => !response.writableEnded && socket.writable && !isStream();
   // A query may contain credentials.
   machine.watchRequest?.(peer.host, `${method} ${url?.split('?')[0]}`, isPending);
