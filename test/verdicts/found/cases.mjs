@@ -6,6 +6,8 @@ import { packages as npmBugPackages } from '../npm-bugs/suite.mjs';
 const bugRuns = 3;
 const controlRuns = 2;
 const defaultRuns = 5;
+/** Seeds this far apart have the same scenario, whether a system has five, six, seven or eight. */
+const scenarioPeriod = 840;
 
 /**
  * Returns a row's cases. Each also has the `row` and the `part` under which its runs are stored.
@@ -80,7 +82,7 @@ export function optionArgs(options) {
  * choose its scenario.
  */
 function seedOf(row, index) {
-  return row.settings === undefined ? (row.scenario ?? 1) + index * defaultRuns : 1 + index * (row.simulations ?? 1);
+  return row.settings === undefined ? (row.scenario ?? 1) + index * scenarioPeriod : 1 + index * (row.simulations ?? 1);
 }
 
 /**

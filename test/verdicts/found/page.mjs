@@ -84,6 +84,10 @@ function blocksOf({ title, text, standings, closing = [] }, all) {
 
 /** The seed of the first run that showed the anomaly, or of the first run if none did. */
 function shownSeed(row) {
+  // Only this seed keeps its scenario when others are added.
+  if (row.settings === undefined) {
+    return row.scenario ?? 1;
+  }
   return (row.bug.find((run) => isFind(row, run)) ?? row.bug[0]).seed;
 }
 
