@@ -77,9 +77,10 @@ export function turnAt({ opening, cycle }: TurnOrder, index: number): Turn {
   return opening[index] ?? cycle[(index - opening.length) % cycle.length]!;
 }
 
-/** Whether a scenario has a kind of fault that those before it lack. */
-function addsFault({ nemeses }: RunSpec, index: number, specs: readonly RunSpec[]): boolean {
-  const earlier = specs.slice(0, index).flatMap((spec) => spec.nemeses.map(({ name }) => name));
+/** Whether a scenario has a kind of fault that those before it lack, on a cluster of its size. */
+function addsFault({ nemeses, nodes }: RunSpec, index: number, specs: readonly RunSpec[]): boolean {
+  const alike = specs.slice(0, index).filter((spec) => spec.nodes.length === nodes.length);
+  const earlier = alike.flatMap((spec) => spec.nemeses.map(({ name }) => name));
   return nemeses.some(({ name }) => !earlier.includes(name));
 }
 

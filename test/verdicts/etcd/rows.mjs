@@ -3,12 +3,12 @@
 //   fixedIn     the first fixed release of 3.5, from etcd's changelog
 //   signature   what tells this bug from the others, in words
 //   find        the same as a function of an invalid run (signatures.mjs)
-//   versions    where the signature counts, if two bugs share it
+//   versions    where the signature counts, if not in all before `fixedIn`
 //   lacking     why a nightly run may miss it
 import * as signatures from './signatures.mjs';
 
-/** The oldest has every bug of 3.5 but #19179, which the fix for #18089 left behind. */
-export const brokenVersions = ['3.5.2', '3.5.17'];
+/** 3.5.2 has every bug of 3.5 but #19179, which the fix for #18089 left behind. */
+export const brokenVersions = ['3.4.16', '3.5.2', '3.5.17'];
 export const fixedVersion = '3.7.5';
 
 export const rows = [
@@ -18,13 +18,14 @@ export const rows = [
     fixedIn: '3.5.3',
     signature: 'without any deletes, a node restarts from a crash, and stays at a lower revision than the others',
     find: signatures.skippedEntry,
+    versions: ['3.5.2'],
     lacking: 'Load. A periodic commit must fall between two statements, and a crash before the next commit.',
   },
   {
     issue: 14370,
     title: 'A single node loses a write in a crash',
     fixedIn: '3.5.5',
-    signature: 'the only node acknowledges one revision for two writes, with a crash between them',
+    signature: 'the only node has lost an acknowledged write after a crash',
     find: signatures.lostOnSingleNode,
     lacking: 'A crash just before the log is written.',
   },
@@ -122,7 +123,7 @@ export const rows = [
     issue: 20271,
     title: 'Panic about an unexpected page of the database',
     fixedIn: '3.5.23',
-    signature: 'a node defragments while it installs a snapshot, and then panics about its database',
+    signature: 'a node defragments while it installs a snapshot, and then panics about its database (the same race as reported, with another message)',
     find: signatures.defragmentedDuringSnapshot,
     lacking: 'More attempts. A node must defragment just as it installs a snapshot.',
   },
@@ -132,6 +133,7 @@ export const rows = [
     fixedIn: '3.5.28',
     signature: 'a stale read on a node that was paused, while the replicas agree',
     find: signatures.staleAfterPause,
+    versions: ['3.5.2', '3.5.17'],
     lacking: 'More pauses. One must begin while the responses to a read index are in flight.',
   },
 ];

@@ -16,15 +16,17 @@ export function etcdSection() {
   const nights = loadNights();
   return `## etcd's track record
 
-etcd lists [17 bugs](https://github.com/etcd-io/etcd/blob/main/tests/robustness/README.md) that its robustness tests found or reproduce, many with failpoints in a special build. This command finds ${foundRows(nights).length} of them in released code, in 30 minutes for each version:
+etcd lists [17 bugs](https://github.com/etcd-io/etcd/blob/main/tests/robustness/README.md) that its robustness tests found or reproduce, many with failpoints in a special build. This command finds ${foundRows(nights).length} of them in released code, within 30 minutes for each version:
 
 \`raft-chaos nightly --system systems/etcd.ts --option version=VERSION\`
 
 \`npm run verdicts -- etcd\` runs it, and matches the invalid runs with each bug's [signature](../test/verdicts/etcd/signatures.mjs). No scenario is specific to etcd, but we knew these bugs when we wrote the module, the \`watch\` workload and the scenarios. So the table shows what the harness can reach, not how often it finds an unknown bug.
 
-| version | measured | valid runs | invalid | invalid without a signature | unknown |
-| --- | --- | --- | --- | --- | --- |
-${nights.map(({ version, day, counts, unmatched }) => `| ${version} | ${day} | ${counts.valid} | ${counts.invalid} | ${unmatched.length} | ${counts.inconclusive} |`).join('\n')}
+| version | measured | minutes | valid runs | invalid | invalid without a signature | unknown |
+| --- | --- | --- | --- | --- | --- | --- |
+${nights.map(({ version, day, minutes, counts, unmatched }) => `| ${version} | ${day} | ${minutes} | ${counts.valid} | ${counts.invalid} | ${unmatched.length} | ${counts.inconclusive} |`).join('\n')}
+
+One run without a signature showed a bug that we did not know: a removed member panics if it is asked for its status ([#21966](https://github.com/etcd-io/etcd/issues/21966)). 3.7.5 has the same code, so its runs may show that too.
 
 | bug | fixed in | found in | signature, or what is lacking |
 | --- | --- | --- | --- |

@@ -122,34 +122,24 @@ function findDroppedDelete(run, isEligible) {
   });
 }
 
-/** The acknowledged changes that have a revision. */
-function writesOf({ history }) {
-  return history.flatMap(({ type, f, value, version, index }) => {
-    if (type === 'ok' && f === 'update' && Object.keys(value.changes).length > 0) {
-      return { revision: value.revision, index };
-    }
-    return type === 'ok' && ['write', 'cas'].includes(f) ? { revision: Number(version), index } : [];
-  });
+export function lostOnSingleNode({ nodeCount, crashes, anomalies }) {
+  // The watches' own bugs can look like lost writes.
+  const isLoss = ({ kind, sentence }) => ['lost', 'stale-read', 'incompatible-order'].includes(kind) && !sentence.includes('watcher');
+  return nodeCount === 1 && crashes.length > 0 ? anomalies.find(isLoss)?.sentence : undefined;
 }
 
-export function lostOnSingleNode(run) {
-  const earlier = new Map();
-  for (const { revision, index } of run.nodeCount === 1 && run.crashes.length > 0 ? writesOf(run) : []) {
-    if (earlier.has(revision)) {
-      return `operations #${earlier.get(revision)} and #${index} both got revision ${revision}`;
-    }
-    earlier.set(revision, index);
-  }
-  return undefined;
-}
-
-/** The revisions that all three nodes gave to the same write of a register, and their last ones. */
+/** The revisions that all three nodes gave to the same write, and their last ones. */
 function revisionSamples({ history }) {
   const byWrite = new Map();
-  for (const { type, f, key, value, node, version, index } of history) {
-    if (type === 'ok' && ['read', 'write'].includes(f) && version !== undefined) {
-      const id = `${key} ${value}`;
-      byWrite.set(id, { index, revisions: { ...byWrite.get(id)?.revisions, [node]: Number(version) } });
+  for (const { f, key, value, node, version, index } of history.filter(({ type }) => type === 'ok')) {
+    const events = f === 'events' ? value.flatMap((response) => response.events ?? []) : [];
+    const seen = ['read', 'write'].includes(f) ? [[version, key, value]] : events;
+    for (const [revision, ...write] of seen.filter((event) => event[2] !== null)) {
+      const id = write.join(' ');
+      const { revisions = {} } = byWrite.get(id) ?? {};
+      if (!(node in revisions)) {
+        byWrite.set(id, { index, revisions: { ...revisions, [node]: Number(revision) } });
+      }
     }
   }
   const atRest = history

@@ -33,9 +33,10 @@ function run({ name: version, command }, seed, runsDir) {
     throw new Error(`${command} did not finish`);
   }
 
-  const { valid, summary, startedAt, tests } = readJson(file);
+  const { valid, summary, startedAt, endedAt, tests } = readJson(file);
   const matches = matchRuns(dirname(file), version, Date.parse(startedAt));
-  const night = { version, day: startedAt.slice(0, 10), valid, counts: tests[0].counts, ...matches };
+  const minutes = Math.round((Date.parse(endedAt) - Date.parse(startedAt)) / 60_000);
+  const night = { version, minutes, day: startedAt.slice(0, 10), valid, counts: tests[0].counts, ...matches };
   writeFileSync(resultFile(version), `${JSON.stringify(night, null, 2)}\n`);
   return { seed, valid, kinds: '', summary };
 }
