@@ -16,7 +16,7 @@ export const rows = [
     issue: 13766,
     title: 'Inconsistent revision after a crash under high load',
     fixedIn: '3.5.3',
-    signature: 'without any deletes, a node restarts from a crash, and stays at a lower revision than the others',
+    signature: 'a node restarts from a crash without a compaction to resume, and stays at a lower revision than the others',
     find: signatures.skippedEntry,
     versions: ['3.5.2'],
     lacking: 'Load. A periodic commit must fall between two statements, and a crash before the next commit.',
@@ -70,8 +70,10 @@ export const rows = [
     issue: 17780,
     title: 'The revision decreases after a crash in compaction',
     fixedIn: '3.5.14',
-    signature: 'with deletes, a node crashes inside `compact`, and stays at a lower revision than the others',
+    signature: 'a node resumes a compaction after a crash, and stays at a lower revision than the others',
     find: signatures.decreasedAfterCompaction,
+    // In 3.5.2, #13766 can look the same.
+    versions: ['3.4.16'],
     lacking: 'Silence. The last revision must be a delete, with no write from the compaction until the crash.',
   },
   {

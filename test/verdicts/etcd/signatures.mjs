@@ -150,7 +150,7 @@ function revisionSamples({ history }) {
 
 /**
  * Finds the first node that got above (`sign` 1) or below (-1) two others that agree, if `accepts`
- * the action in which it last crashed.
+ * its last crash.
  */
 function findShiftedNode(run, sign, accepts) {
   const samples = revisionSamples(run);
@@ -167,19 +167,23 @@ function findShiftedNode(run, sign, accepts) {
   const last = crashes.findLast((crash) => crash.node === node);
   // A node also looks as if it were behind if the others have got ahead, by #14685.
   const mayOthersBeAhead = sign < 0 && recent.some((crash) => crash.node !== node && crash.action === 'defragment');
-  if (last === undefined || new Set(values).size > 2 || !accepts(last.action) || mayOthersBeAhead) {
+  if (last === undefined || new Set(values).size > 2 || !accepts(last) || mayOthersBeAhead) {
     return undefined;
   }
   return `${node} crashed (operation #${last.index}), and then the revisions were ${JSON.stringify(revisions)}`;
 }
 
-const hasDeletes = ({ history }) => history.some(({ f }) => f === 'update');
+/** Whether the node finished a compaction when it restarted from this crash. */
+function hasResumedCompaction({ crashes, logOf }, crash) {
+  const [, , ...restarts] = logOf(crash.node).split('"starting an etcd server"');
+  const own = crashes.filter(({ node }) => node === crash.node);
+  return restarts[own.indexOf(crash)]?.includes('resume scheduled compaction');
+}
 
-export const reappliedAfterDefragment = (run) => findShiftedNode(run, 1, (action) => action === 'defragment');
-export const decreasedAfterCompaction = (run) =>
-  findShiftedNode(run, -1, (action) => action === 'compact' && hasDeletes(run));
+export const reappliedAfterDefragment = (run) => findShiftedNode(run, 1, ({ action }) => action === 'defragment');
+export const decreasedAfterCompaction = (run) => findShiftedNode(run, -1, (crash) => hasResumedCompaction(run, crash));
 export const skippedEntry = (run) =>
-  findShiftedNode(run, -1, () => !hasDeletes(run) && !defragmentedDuringSnapshot(run));
+  findShiftedNode(run, -1, (crash) => hasResumedCompaction(run, crash) === false && !defragmentedDuringSnapshot(run));
 
 export function defragmentedDuringSnapshot({ anomalies, logOf }) {
   const overlaps = (node) => {
