@@ -9,6 +9,10 @@ const hashicorpSearch = `**hashicorp/raft 1.7.3**, 11 minutes of targeted runs, 
 - [#697](https://github.com/hashicorp/raft/issues/697), endless snapshots: only its symptom. With \`TrailingLogs\` 0 and constant snapshots, \`partition:shape=diverge:log=longer\` livelocks, but because the follower's previous entry is compacted, not conflicting. #697 needs a snapshot that ends inside the stale entries.
 - [#695](https://github.com/hashicorp/raft/issues/695), a heartbeat's race with the leader's loop: not found in 127 pauses and partitions of leaders, with timeouts of 150 ms. It probably needs pauses of single threads.`;
 
+/** Its control differs in the load, not in an option of the system, so it is no row. */
+const natsNightly =
+  '**NATS 2.15.3.** A default nightly run found that a deposed leader repairs its log too slowly for a majority to commit. [The draft](found/nats.md) has the command and its control, and a replica that keeps a hole after damage to its files.';
+
 /**
  * The tables of the page, each with the `standing` of its rows. A row that has no report has no
  * standing.
@@ -18,6 +22,7 @@ const sections = [
     title: 'Bugs that were not known before',
     text: 'We found no public report of these, which does not prove that there is none.',
     standings: [undefined],
+    closing: [natsNightly],
   },
   {
     title: 'Known bugs',
