@@ -43,6 +43,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
   'Track record': {
     'found.md': 'Bugs of real systems',
     'found/kafka.md': 'Report: Kafka',
+    'found/nats.md': 'Reports: NATS',
     'found/pysyncobj.md': 'Report: PySyncObj',
     'found/raft-lite.md': 'Report: raft-lite',
     'mistakes.md': 'Planted mistakes',

@@ -66,7 +66,7 @@ export const membership: NemesisKind = {
   options: {
     target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,
     ...nodesOption,
-    shape: `one of ${allShapes.join(', ')} (default: each that the system's actions allow, except the last two, in random order)`,
+    shape: `one of ${allShapes.join(', ')} (default: each that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
   },
   create: (options, context) => {
     const { random } = context;

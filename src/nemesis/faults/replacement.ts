@@ -37,7 +37,7 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
   let hasBegun = false;
 
   return {
-    description: `wipe: ${node} is ${isRunning ? 'removed' : 'killed, removed'}, wiped and added`,
+    description: `wipe ${node}: it is ${isRunning ? 'removed' : 'killed, removed'}, wiped and added`,
     leavesQuorum: leavesQuorum(cluster, [node]),
     hit: [node],
 

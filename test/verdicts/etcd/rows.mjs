@@ -41,7 +41,7 @@ export const rows = [
     fixedIn: '3.5.6',
     signature: 'a node crashes inside `defragment`, and stays at a higher revision than the others',
     find: signatures.reappliedAfterDefragment,
-    lacking: 'More crashes inside `defragment` while writes are pending.',
+    lacking: 'More attempts: a night has only a few crashes inside `defragment`. A single `actions` run on 3.5.2 has found it.',
   },
   {
     issue: 15220,

@@ -26,7 +26,7 @@ etcd lists [17 bugs](https://github.com/etcd-io/etcd/blob/main/tests/robustness/
 | --- | --- | --- | --- | --- | --- | --- |
 ${nights.map(({ version, day, minutes, counts, unmatched }) => `| ${version} | ${day} | ${minutes} | ${counts.valid} | ${counts.invalid} | ${unmatched.length} | ${counts.inconclusive} |`).join('\n')}
 
-One run without a signature showed a bug that we did not know: a removed member panics if it is asked for its status ([#21966](https://github.com/etcd-io/etcd/issues/21966)). 3.7.5 has the same code, so its runs may show that too.
+We stopped 3.4.16 early. Of the runs without a signature, one had early progress notifications on a single node, whose watches are not matched. The other showed a bug that we did not know: a removed member panics if it is asked for its status ([#21966](https://github.com/etcd-io/etcd/issues/21966)). 3.7.5 has the same code, so its runs may show that too.
 
 | bug | fixed in | found in | signature, or what is lacking |
 | --- | --- | --- | --- |
