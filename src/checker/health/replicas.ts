@@ -54,8 +54,8 @@ function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult 
 
   const reason =
     nodes.length === 1
-      ? `${nodes[0]} never had two digests at one index`
-      : `${formatList(nodes)} had equal digests at equal indexes, also in the end`;
+      ? 'the only node never had two digests at one index'
+      : `${nodes.length} nodes had equal digests at equal indexes, also in the end`;
   return { valid: true, reason, anomalies: [] };
 }
 
