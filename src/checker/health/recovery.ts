@@ -105,11 +105,15 @@ function isUnreplacedDown({ unreplaced, silent }: RecoveryValue): boolean {
 
 /** A new node may exit or be slow if it cannot reach the cluster, but also because of a bug. */
 export function joinWarnings(history: readonly Operation[]): readonly string[] {
-  const replacements = history.filter(({ f }) => f === 'stop-membership').map(({ value }) => recordOf(recordOf(value)['observed']));
+  const replacements = history
+    .filter(({ f }) => f === 'stop-membership')
+    .map(({ value }) => recordOf(recordOf(value)['observed']));
   const exits = replacements.map(({ joinExit }) => joinExit).filter((sentence) => typeof sentence === 'string');
   const late = replacements
     .filter(({ step }) => step !== undefined && step !== 'done')
-    .map(({ step }) => `a replacement was still at its step "${step}" when its fault ended, and had to go on afterwards`);
+    .map(
+      ({ step }) => `a replacement was still at its step "${step}" when its fault ended, and had to go on afterwards`,
+    );
   return [...exits, ...new Set(late)];
 }
 

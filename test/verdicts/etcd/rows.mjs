@@ -16,7 +16,8 @@ export const rows = [
     issue: 13766,
     title: 'Inconsistent revision after a crash under high load',
     fixedIn: '3.5.3',
-    signature: 'a node restarts from a crash without a compaction to resume, and stays at a lower revision than the others',
+    signature:
+      'a node restarts from a crash without a compaction to resume, and stays at a lower revision than the others',
     find: signatures.skippedEntry,
     versions: ['3.5.2'],
     lacking: 'Load. A periodic commit must fall between two statements, and a crash before the next commit.',
@@ -41,7 +42,8 @@ export const rows = [
     fixedIn: '3.5.6',
     signature: 'a node crashes inside `defragment`, and stays at a higher revision than the others',
     find: signatures.reappliedAfterDefragment,
-    lacking: 'More attempts: a night has only a few crashes inside `defragment`. A single `actions` run on 3.5.2 has found it.',
+    lacking:
+      'More attempts: a night has only a few crashes inside `defragment`. A single `actions` run on 3.5.2 has found it.',
   },
   {
     issue: 15220,
@@ -125,7 +127,8 @@ export const rows = [
     issue: 20271,
     title: 'Panic about an unexpected page of the database',
     fixedIn: '3.5.23',
-    signature: 'a node defragments while it installs a snapshot, and then panics about its database (the same race as reported, with another message)',
+    signature:
+      'a node defragments while it installs a snapshot, and then panics about its database (the same race as reported, with another message)',
     find: signatures.defragmentedDuringSnapshot,
     lacking: 'More attempts. A node must defragment just as it installs a snapshot.',
   },

@@ -124,7 +124,8 @@ function findDroppedDelete(run, isEligible) {
 
 export function lostOnSingleNode({ nodeCount, crashes, anomalies }) {
   // The watches' own bugs can look like lost writes.
-  const isLoss = ({ kind, sentence }) => ['lost', 'stale-read', 'incompatible-order'].includes(kind) && !sentence.includes('watcher');
+  const isLoss = ({ kind, sentence }) =>
+    ['lost', 'stale-read', 'incompatible-order'].includes(kind) && !sentence.includes('watcher');
   return nodeCount === 1 && crashes.length > 0 ? anomalies.find(isLoss)?.sentence : undefined;
 }
 

@@ -11,6 +11,7 @@ export default defineSystem({
   actions: {
     removeMember: (node, { name }) => method(node, 'setMember')(name, false),
     // The style `typo` is a mistake in this module, and not in the system.
-    addMember: (node, { name }, { options }) => method(node, options.style === 'typo' ? 'set' : 'setMember')(name, true),
+    addMember: (node, { name }, { options }) =>
+      method(node, options.style === 'typo' ? 'set' : 'setMember')(name, true),
   },
 });
