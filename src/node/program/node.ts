@@ -250,7 +250,10 @@ function createDriverTrace(
       observer?.onStep(before, after, events, effects);
       tracer?.onStep(before, after);
     },
-    onDurable: (write) => observer?.onDurable?.(write),
+    onDurable: (write) => {
+      observer?.onDurable?.(write);
+      tracer?.onDurable(write);
+    },
     onMessage: (event, from, to, message, id) => {
       observer?.onMessage(event, from, to, message, id);
       tracer?.onMessage(event, from, to, message, id);

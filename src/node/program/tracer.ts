@@ -23,7 +23,9 @@ export class Tracer implements DriverTrace {
   readonly #node: string;
   readonly #boot: number;
   readonly #formatPayload: (payload: Uint8Array) => string;
-  #hasStepped = false;
+  #state: State | null = null;
+  /** The index that `onDurable` has traced since the last step. */
+  #earlyDurableIndex: number | undefined;
 
   /**
    * `formatPayload` describes a message's payload. It must always return the same description for
@@ -40,12 +42,22 @@ export class Tracer implements DriverTrace {
     this.#write({ event: 'start', members, wallMs, hasLeases });
   }
 
+  /** A sync releases acknowledgements at once, while a busy node takes its next step later. */
+  onDurable(write: number): void {
+    const { unsynced = [], durableIndex = 0 } = this.#state ?? {};
+    const index = unsynced.findLast((pending) => pending.write <= write)?.lastIndex ?? 0;
+    if (index > durableIndex) {
+      this.#earlyDurableIndex = index;
+      this.#write({ event: 'durable', index });
+    }
+  }
+
   /** Writes a line for each part of the state that a step has changed. */
   onStep(before: State, after: State): void {
-    if (!this.#hasStepped) {
+    if (this.#state === null) {
       this.#traceRecovery(before);
     }
-    this.#hasStepped = true;
+    this.#state = after;
 
     if (before.role !== after.role || before.term !== after.term) {
       const previous = roleOf(before);
@@ -67,9 +79,10 @@ export class Tracer implements DriverTrace {
       this.#traceLogChange(before, after);
     }
 
-    if (before.durableIndex !== after.durableIndex) {
+    if (before.durableIndex !== after.durableIndex && after.durableIndex !== this.#earlyDurableIndex) {
       this.#write({ event: 'durable', index: after.durableIndex });
     }
+    this.#earlyDurableIndex = undefined;
     if (before.commitIndex !== after.commitIndex) {
       const { term, commitIndex, applied } = after;
       this.#write({ event: 'commit', term, commitIndex, position: applied.position });
