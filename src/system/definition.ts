@@ -491,6 +491,16 @@ export function dependenciesOf({
   return new Map(Object.entries(dependencies).flatMap(instancesOf));
 }
 
+/** Returns a warning for each dependency that has a `prepare`, but was running already. */
+export function skippedPreparations(system: SystemDefinition, backend: 'docker' | 'sim'): readonly string[] {
+  if (backend === 'sim' || existingNodesOf(system) === null) {
+    return [];
+  }
+  return [...dependenciesOf(system)]
+    .filter(([, { prepare }]) => prepare !== undefined)
+    .map(([name]) => `${name} ran as it was deployed, so its \`migrations\` or \`prepare\` did not run`);
+}
+
 const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
 
 function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {

@@ -5,7 +5,6 @@ import { getOrCreate } from '../base/multimap.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
-  existingNodesOf,
   type NodeDescriptor,
   programOf,
   type SystemDefinition,
@@ -28,16 +27,6 @@ export function programEnvironment(
   }
   const names = cluster.nodes.map(({ name }) => name);
   return { PORT: String(system.port), NODE_NAME: node.name, NODES: names.join(','), ...overrides };
-}
-
-/** Returns a warning for each dependency that has a `prepare`, but was running already. */
-export function skippedPreparations(system: SystemDefinition, backend: 'docker' | 'sim'): readonly string[] {
-  if (backend === 'sim' || existingNodesOf(system) === null) {
-    return [];
-  }
-  return [...dependenciesOf(system)]
-    .filter(([, { prepare }]) => prepare !== undefined)
-    .map(([name]) => `${name} ran as it was deployed, so its \`migrations\` or \`prepare\` did not run`);
 }
 
 /** Like `programOf`, but with the result of a dependency's `prepare`. */

@@ -24,7 +24,7 @@ describe('bad usage exits with 254, and prints the problem and a remedy', () => 
     [['run', '--nemesis', './none.json'], '--nemesis ./none.json: there is no such file', 'Check the path'],
     [['run', '--nemesis', 'kill:nodes=n9'], 'unknown or duplicate node n9', 'The nodes are n1, n2'],
     [
-      ['run', '--system', etcd, '--nemesis', 'membership'],
+      ['run', '--system', join(etcd, '../nats.ts'), '--nemesis', 'membership'],
       'has no actions.changeMembers or actions.removeMember, which --nemesis membership needs',
       'omit the nemesis',
     ],

@@ -64,7 +64,7 @@ it('a transfer is detected even if nodes only report whether they are leader', a
 });
 
 it.each([
-  ['membership', 'changeMembers'],
+  ['membership', 'changeMembers or actions.removeMember'],
   ['transfer', 'transferLeadership'],
 ])('%s is refused before anything starts if the system has no %s', (nemesis, name) => {
   const definition = { ...minimalSystem, clients: { register: () => ({ read: async () => 1, write: async () => 1 }) } };

@@ -12,7 +12,9 @@ import { existsSync, readFileSync } from 'node:fs';
 for (const testCase of suite.cases) {
   const file = new URL(testCase.row.name + '.json', import.meta.url);
   const runs = existsSync(file) ? JSON.parse(readFileSync(file))[testCase.part] : [];
-  testCase.seeds = testCase.seeds.filter((seed) => runs.some((run) => run.seed === seed && run.command === testCase.command));
+  testCase.seeds = runs
+    .filter(({ seed, command }) => command === testCase.command && (testCase.part === 'bug' || testCase.seeds.includes(seed)))
+    .map(({ seed }) => seed);
 }
 export default suite;`;
 

@@ -142,7 +142,7 @@ export function smallestCluster(turn: Turn): Plan | null {
     nemesisSpec('kill', { target: 'all', every: 'write', for: '10ms' }),
   ];
   const crash = crashes.find(({ name }) => allows(turn, name));
-  return crash === undefined
+  return crash === undefined || turn.given.nodeCount !== undefined
     ? null
     : { nemeses: [crash], nodeCount: turn.system.minNodes ?? turn.nodeCount, rate: 300 };
 }

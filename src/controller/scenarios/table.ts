@@ -494,10 +494,8 @@ function isUntunedInDocker({ backend, system }: ScenarioContext): boolean {
   return backend === 'docker' && system.tuning?.defaults === undefined;
 }
 
-function mayShrinkCluster({ system, given, nodeCount }: ScenarioContext): boolean {
-  return (
-    (system.minNodes ?? nodeCount) < nodeCount && given.nodeCount === undefined && existingNodesOf(system) === null
-  );
+function mayShrinkCluster({ system, nodeCount }: ScenarioContext): boolean {
+  return (system.minNodes ?? nodeCount) < nodeCount && existingNodesOf(system) === null;
 }
 
 /** The requests of a service cost too much CPU time for a high rate. */

@@ -28,7 +28,11 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
     }
   };
 
-  // The nemeses come first, because a run has a scenario only if they are omitted.
+  // The nemeses come first, because a run has a scenario only if they are omitted. The scenario
+  // may also have chosen the number of nodes.
+  if (!process.env[envNameOf('nemesis')] && !process.env[envNameOf('nodes')]) {
+    tryValues(omit(omit(values, 'nemeses'), 'nodeCount'));
+  }
   for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
     // A flag must stay if an environment variable would take its place.
     if (!process.env[envNameOf(name)]) {

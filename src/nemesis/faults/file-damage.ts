@@ -24,10 +24,10 @@ const copyAgeMs = 2000;
 export function damageChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
   const { random } = context;
   const files = options.get('files');
-  if (!files || files.includes('**') || options.has('target') || options.has('delay')) {
+  if (!files || /\*{2}/.test(files) || options.has('target') || options.has('delay')) {
     throw new UsageError(
       'bad-nemesis',
-      'nemesis disk: files= takes a pattern without **, and neither target= nor delay=',
+      'nemesis disk: files= takes a pattern without double asterisks, and neither target= nor delay=',
       {
         remedy: 'Write it as in disk:files=*.wal. It hits one minority, which nodes= may name.',
       },

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
-import { skippedPreparations } from '../../../src/system/program.ts';
+import { skippedPreparations } from '../../../src/system/definition.ts';
 import { withDirectory } from '../../cli/command-line.ts';
 import { type Files, write } from './migrations.fixtures.ts';
 
