@@ -49,7 +49,7 @@ describe.runIf(canRun)('etcd clients in TypeScript, Python and Go', () => {
     const systems = [inTypeScript, inPython, inGo] as unknown as [SystemDefinition, ...SystemDefinition[]];
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1', 'n2', 'n3'], seed: 1 },
-      { log, system: systems[0], systemOptions: { version: 'debian', reads: 'serializable' } },
+      { log, system: systems[0], systemOptions: { version: 'debian', upgrade: 'none', reads: 'serializable' } },
     );
     onTestFinished(() => cluster.stop());
     await cluster.start();
