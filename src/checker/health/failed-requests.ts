@@ -42,6 +42,8 @@ export interface FailedRequest extends Request {
   readonly kind: 'status' | 'connection' | 'timeout' | 'other';
   /** The client's error, followed by the one that the server logged. */
   readonly message: string;
+  /** Patterns start from this, because a secret is not recognized once its digits are replaced. */
+  readonly redactedMessage: string;
   readonly status: number | undefined;
   readonly source: string | undefined;
 }
@@ -58,7 +60,11 @@ export function requestsOf(history: readonly Operation[]): Request[] {
   return requests.sort((a, b) => a.completion.index - b.completion.index);
 }
 
-export function failedRequests(requests: readonly Request[], serverErrors?: ServerErrors): FailedRequest[] {
+export function failedRequests(
+  requests: readonly Request[],
+  serverErrors: ServerErrors | undefined,
+  redact: (text: string) => string,
+): FailedRequest[] {
   const unmatched = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, [...errors]]));
   return requests.flatMap((request) => {
     const { type, error } = request.completion;
@@ -72,7 +78,14 @@ export function failedRequests(requests: readonly Request[], serverErrors?: Serv
     const seen = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
     const isNews = logged !== undefined && !seen.includes(logged.replace(/^.*?: /, ''));
     const message = isNews ? `${seen}; logged ${logged}` : seen;
-    return { ...request, kind: kindOf(request.completion, status), message, status, source };
+    return {
+      ...request,
+      kind: kindOf(request.completion, status),
+      message,
+      redactedMessage: redact(message),
+      status,
+      source,
+    };
   });
 }
 
@@ -101,15 +114,14 @@ function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
 const maxMessageChars = 240;
 
 /** The message without what differs between repetitions: nodes, keys and other numbers. */
-export function messagePattern({ kind, message, invocation }: FailedRequest): string {
+export function messagePattern({ kind, redactedMessage, invocation }: FailedRequest): string {
   if (kind === 'timeout') {
     return `${invocation.f}: timed out`;
   }
-  const pattern = message
+  const pattern = redactedMessage
     .replace(/ at [\w.-]+:\d+: /, ': ')
     .replaceAll(/(?<!status |code |HTTP )\b[a-z_]*\d\w*(?:[-.:]\w+)*/gi, '#')
     .replaceAll(/\s+/g, ' ');
-  // Cutting inside a word could leave a part of a secret, which redaction would not recognize.
   return pattern.length > maxMessageChars ? pattern.slice(0, maxMessageChars).replace(/[^ "]*$/, '…') : pattern;
 }
 

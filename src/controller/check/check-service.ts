@@ -1,6 +1,7 @@
 // The checks that only services get. A replicated system may fail requests without any fault, as
 // in an election, so only its progress is checked.
 
+import { redact } from '../../base/secrets/secrets.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { disruptionsOf } from '../../checker/health/disruptions.ts';
 import { checkErrors, type ServiceRun } from '../../checker/health/errors.ts';
@@ -36,7 +37,7 @@ export function checkService(
   }
 
   const requests = requestsOf(history);
-  const failures = failedRequests(requests, serverErrors);
+  const failures = failedRequests(requests, serverErrors, redact);
   const expected = service.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
   const run: ServiceRun = {
     history,

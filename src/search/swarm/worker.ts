@@ -1,6 +1,7 @@
 // The task that a swarm sends to the pool. It returns a summary, because sending each history back
 // to the main process would be costly.
 
+import { redact } from '../../base/secrets/secrets.ts';
 import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { overloadWarning } from '../../checker/health/errors.ts';
@@ -94,7 +95,8 @@ export default async function executeSwarmTask(
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     outcomes: { ok, fail, info },
     // A monitor inside the nodes checks their errors, so a list of them would only be noise.
-    errors: results.errors ?? (options.watched ? [] : groupErrors(failedRequests(requestsOf(operations)))),
+    errors:
+      results.errors ?? (options.watched ? [] : groupErrors(failedRequests(requestsOf(operations), undefined, redact))),
     hasPassedChecks: hasPassedChecks(results),
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),

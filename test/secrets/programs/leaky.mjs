@@ -8,6 +8,7 @@ export default defineSystem({
   port: 3000,
   nodes: 1,
   keepFiles: /settings/,
+  expectedErrors: [/status 500/],
   secrets: ['seat', 'LICENSE', 'X-Tenant'],
   options: {
     password: { summary: 'secret by its name', default: 'none' },
