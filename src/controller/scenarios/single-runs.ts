@@ -109,6 +109,8 @@ export function catchUp(turn: Turn): Plan | null {
     return null;
   }
 
+  // A slow system would spend the whole run on restarts.
+  const restartsOthers = allows(turn, 'kill') && (turn.system.failoverMs ?? 0) <= roundS * 1000;
   const nodes = turn.random.shuffle(existingNodesOf(turn.system)?.names ?? nodeNames(turn.nodeCount));
   const nemeses = Array.from({ length: roundCount }, (_, round) => {
     const absent = nodes[round % nodes.length]!;
@@ -116,7 +118,7 @@ export function catchUp(turn: Turn): Plan | null {
     const at = round * roundS + 2;
     return [
       nemesisSpec('partition', { nodes: absent, at, for: 9 }),
-      ...(allows(turn, 'kill') ? [nemesisSpec('kill', { nodes: others, at: at + 5, for: 0.1 })] : []),
+      ...(restartsOthers ? [nemesisSpec('kill', { nodes: others, at: at + 5, for: 0.1 })] : []),
       ...(round < roundCount / 2 ? [] : maintenance(turn, absent, at + 8.5)),
     ];
   }).flat();

@@ -128,7 +128,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'catch-up',
-    summary: 'each node in turn falls far behind while the others restart, and returns to many readers',
+    summary: 'each node in turn falls far behind, and returns to many readers',
     mode: 'single',
     applies: (context) => isUntunedInDocker(context) && isReplicated(context),
     weight: 1,

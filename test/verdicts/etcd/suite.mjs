@@ -35,7 +35,7 @@ function run({ name: version, command }, seed, runsDir) {
 
   const { valid, summary, startedAt, endedAt, tests } = readJson(file);
   const matches = matchRuns(dirname(file), version, Date.parse(startedAt));
-  const minutes = Math.ceil((Date.parse(endedAt) - Date.parse(startedAt)) / 60_000);
+  const minutes = Math.round((Date.parse(endedAt) - Date.parse(startedAt)) / 60_000);
   const night = { version, minutes, day: startedAt.slice(0, 10), valid, counts: tests[0].counts, ...matches };
   writeFileSync(resultFile(version), `${JSON.stringify(night, null, 2)}\n`);
   return { seed, valid, kinds: '', summary };
