@@ -22,7 +22,7 @@ The figures approximate a separate swarm for each mutant, which would take hours
 
 ## Hand-written mistakes
 
-Realistic mistakes, most of them known from public reports of other implementations. The command fails if a swarm misses one.
+Realistic mistakes, most of them known from public reports of other implementations. The command fails if a swarm misses one, except \`configurations-compared-by-index\`: no swarm has found that yet, and only a test in \`test/raft/members.test.ts\` covers it.
 `;
 const mechanicalHeading = '\n## Mechanical mutants\n';
 
