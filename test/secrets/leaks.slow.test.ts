@@ -16,7 +16,7 @@ it('finds a mark in compressed and encoded data', () => {
   expect(leaksIn(`<p>${gzipSync(btoa('a FAKE secret')).toString('base64')}</p>`)).toEqual(['a FAKE secret']);
 });
 
-describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 240_000 }, () => {
+describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }, () => {
   it('stay out of a run, which still replays and shrinks', () =>
     withLeakyProject('sim', async (project) => {
       const { cli } = project;
@@ -52,8 +52,8 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 240_000 }
 
   it('stay out of nightly runs and issues, and the failure is retested', () =>
     withLeakyProject('sim', async (project) => {
-      expect(await failingNight(project, 60)).toMatch(/"shrunk": ?"runs/);
-      expect(await failingNight(project, 20)).toMatch(/"test": ?"known failure/);
+      expect(await failingNight(project, 130)).toMatch(/"shrunk": ?"runs/);
+      expect(await failingNight(project, 40)).toMatch(/"test": ?"known failure/);
     }));
 
   it("stay out of a Job's manifest, which refers to a Secret", () =>
