@@ -1,7 +1,7 @@
 import type { ServerError } from '../checker/health/failed-requests.ts';
 
 /**
- * What the HTTP servers of one simulated process have done. The process writes it, and its machine
+ * The log of the HTTP servers of one simulated process. The process writes it, and its machine
  * reads it, also after the exit. Times are true ones, even if the node's clock is skewed.
  */
 export class ServerLog {

@@ -21,7 +21,7 @@ export interface TracedWait {
   readonly client: string | undefined;
   /** The line of the user's code that is suspended. */
   readonly source: string | undefined;
-  /** Where the awaited promise was made, such as `pg-pool/index.js:35`. */
+  /** The line that made the awaited promise, such as `pg-pool/index.js:35`. */
   readonly promise: string | undefined;
   readonly sinceNs: number | undefined;
 }

@@ -281,7 +281,7 @@ export const rows = [
     correction: { unclean: 'false' },
     settings:
       '--nemesis partition:shape=isolate-leader:at=2:for=10 --nemesis pause:target=leader:at=11:for=8 --time-limit 25 --final-restart none',
-    scenario: 4,
+    scenario: 3,
   },
   {
     ...etcdLocks,
