@@ -51,6 +51,9 @@ const slowRatio = 0.25;
 const minInnerTimeoutNs = 100e6;
 const loadSampleNs = 1e9;
 
+/** The errors of a race or of a bug in the code, which slowness alone does not cause. */
+const logicError = /deadlock|serializ|duplicate key|constraint|TypeError|ReferenceError|Cannot read prop/i;
+
 export const overloadWarning =
   'requests timed out without a fault while others were slow, so the load may be too high: lower --rate, or raise --op-timeout';
 
@@ -90,9 +93,17 @@ function duringService({ history, successes, failures, recoveryNs }: ServiceRun)
   return failures.filter((failure) => {
     const { invocation, node, beginNs } = failure;
     const isUnderLoad = firstIndex < invocation.index && invocation.index < lastIndex;
-    const startedNs = firstServedNs.get(routeOf(failure)) ?? (failure.kind === 'timeout' ? Infinity : recoveryNs);
+    const startedNs = firstServedNs.get(routeOf(failure)) ?? maxStartNs(failure, recoveryNs);
     return isUnderLoad && startedNs <= beginNs && beginNs < (lastServedNs.get(node) ?? 0);
   });
+}
+
+/** For how long a start explains the failure of an operation that its node never served. */
+function maxStartNs({ kind, message }: FailedRequest, recoveryNs: number): number {
+  if (kind === 'timeout') {
+    return Infinity;
+  }
+  return logicError.test(message) ? 0 : recoveryNs;
 }
 
 function isExplained(failure: FailedRequest, run: ServiceRun): boolean {
@@ -135,9 +146,6 @@ function isTimeout({ kind, status, message }: FailedRequest): boolean {
 function mayBeTimeout(failure: FailedRequest): boolean {
   return isTimeout(failure) || failure.endNs - failure.beginNs >= minInnerTimeoutNs;
 }
-
-/** The errors of a race or of a bug in the code, which slowness alone does not cause. */
-const logicError = /deadlock|serializ|duplicate key|constraint|TypeError|ReferenceError|Cannot read prop/i;
 
 /** A slow service may shed load, or hide a timeout, after which its circuit breaker fails fast. */
 function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boolean {
