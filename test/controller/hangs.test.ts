@@ -34,9 +34,16 @@ it('accepts a hang whose timeout is expected', async () => {
   expect(hangs).toBe(0);
 });
 
+it('says that it cannot tell a hang from a wait in a workload that may block', async () => {
+  const system = await loadSystem(module);
+  const spec = specOf({ backend: 'sim', system, workload: 'queue', timeLimitMs: 3000, rate: 20, nemeses: [] }, 1);
+  const { results } = await simulateRun(spec, { system: system.definition });
+  expect(results.warnings).toContainEqual(expect.stringContaining('not checked for hangs'));
+});
+
 it.each([
   ['forgets', /handler of GET \/id waits at \S*server.mjs:10 /],
-  ['leaks', /took 2 connections from a pool at \S*server.mjs:11,.* from \S*pool.mjs:6 /],
+  ['leaks', /took 2 connections from a pool at \S*server.mjs:11,.* from \S*pool.mjs:6\b/],
 ])('names the line of a handler that %s', (style, cause) =>
   withDirectory(async (directory) => {
     const flags = `--option style=${style} --backend sim --nemesis none --seed 1 --time-limit 2 --rate 20`;

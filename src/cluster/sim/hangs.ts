@@ -16,10 +16,19 @@ export function createDisconnectPolicy(mustRespond: () => boolean): () => boolea
   return () => mustRespond() && ++timeouts % timeoutsPerDisconnect !== 0;
 }
 
-/** Replicas may drop a request when the leader changes, and rely on the client to retry it. */
-export function isReplicated(system: SystemDefinition, nodes: readonly string[], network: MemoryNetwork): boolean {
+/**
+ * Says why a request may rightly never end, or returns null if each must. Replicas may drop one
+ * when the leader changes, and rely on the client to retry it.
+ */
+export function whyRequestsMayHang(
+  { system, nodes, mayBlock }: { system: SystemDefinition; nodes: readonly string[]; mayBlock?: boolean },
+  network: MemoryNetwork,
+): string | null {
+  if (mayBlock) {
+    return "this workload's operations may block";
+  }
   const hasPeer = (from: string) => nodes.some((to) => to !== from && network.portsUsed(from, to).length > 0);
-  return system.status !== undefined || nodes.some(hasPeer);
+  return system.status !== undefined || nodes.some(hasPeer) ? 'the nodes may be replicas of each other' : null;
 }
 
 /**

@@ -58,7 +58,7 @@ import { awaitStarts, StartupExitError } from '../startup.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
 import { collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
-import { createDisconnectPolicy, findHalfOpenConnection, isReplicated } from './hangs.ts';
+import { createDisconnectPolicy, findHalfOpenConnection, whyRequestsMayHang } from './hangs.ts';
 import { LateWrites } from './late-writes.ts';
 import { LinkFaults } from './link-faults.ts';
 import { createMaintenance } from './maintenance.ts';
@@ -433,8 +433,16 @@ export class SimCluster implements Cluster {
   }
 
   #mustRespond(): boolean {
-    const { mayBlock, nodes } = this.#options;
-    return !mayBlock && !isReplicated(this.system, nodes, this.#world.network);
+    return whyRequestsMayHang(this.#options, this.#world.network) === null;
+  }
+
+  /** Returns whether the request that has just timed out must still end. Warns if not. */
+  #onRequestTimeout(): boolean {
+    const excuse = whyRequestsMayHang(this.#options, this.#world.network);
+    if (excuse !== null && isService(this.system)) {
+      this.#warnings.add(`requests that timed out were not checked for hangs, because ${excuse}`);
+    }
+    return excuse === null;
   }
 
   findHalfOpenConnection(node: string): string | undefined {
@@ -610,7 +618,7 @@ export class SimCluster implements Cluster {
       },
     };
 
-    const staysConnected = createDisconnectPolicy(() => this.#mustRespond());
+    const staysConnected = createDisconnectPolicy(() => this.#onRequestTimeout());
     const { system, http } = await simulateClients(machine, this.clock, staysConnected);
     this.system = system;
     if (http !== null) {
