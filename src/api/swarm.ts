@@ -4,7 +4,7 @@
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { OutcomeCounts } from '../checker/verdict.ts';
-import type { RunRequest } from '../controller/spec/resolve.ts';
+import { type RunRequest, scenariosNeedingOwnLoad } from '../controller/spec/resolve.ts';
 import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
@@ -45,6 +45,8 @@ export interface SwarmResult extends SwarmCounts {
   /** The seeds of the runs that are unknown only because their faults never affect this system. */
   readonly excusedSeeds: readonly number[];
   readonly warnings: readonly SwarmWarning[];
+  /** The scenarios that `rate` or `timeLimitMs` has turned off, because they set their own. */
+  readonly skippedScenarios: readonly string[];
   /** The operations of all runs by outcome, and their errors, the most frequent first. */
   readonly outcomes: OutcomeCounts;
   readonly errors: readonly SwarmError[];
@@ -110,6 +112,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     unknownReason: tally.unknownReason(),
     excusedSeeds: tally.excusedSeeds(),
     warnings: tally.warnings(),
+    skippedScenarios: scenariosNeedingOwnLoad(request),
     outcomes: tally.outcomes,
     errors: tally.errors,
     servers: [...tally.servers],

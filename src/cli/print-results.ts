@@ -9,7 +9,7 @@ import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
-import { abbreviate, type Validity } from '../checker/verdict.ts';
+import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatCoverage } from '../nightly/report/coverage-section.ts';
@@ -111,6 +111,9 @@ function swarmNotes(swarm: SwarmResult): Note[] {
   const scenarios = Object.entries(swarm.scenarios).map(([name, count]) => `${count} ${name}`);
   if (scenarios.length > 0) {
     notes.push(['scenarios', scenarios.join(', ')]);
+  }
+  if (swarm.skippedScenarios.length > 0) {
+    notes.push(['not tested', `${formatList(swarm.skippedScenarios)}; omit --rate and --time-limit`]);
   }
   notes.push(['operations', describeOutcomes(swarm.outcomes)], ...errorNotes(swarm.errors));
 

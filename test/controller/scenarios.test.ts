@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { rotationOf } from '../../src/controller/scenarios/rotation.ts';
 import { scenarios } from '../../src/controller/scenarios/table.ts';
-import { scenarioContext } from '../../src/controller/spec/resolve.ts';
+import { scenarioContext, scenariosNeedingOwnLoad } from '../../src/controller/spec/resolve.ts';
 import { drawnSpecOf, nemesesIn, requestOf, type TestRequest } from '../support/spec.ts';
 
 const program = { simulate: async () => undefined, port: 80 };
@@ -87,4 +87,11 @@ describe('--nemesis in a swarm', () => {
       expect(() => drawnSpecOf({ backend: 'sim', nemeses: ['partition', nemesis] }, 1)).toThrow(/"kil"|nobody|no stub/);
     },
   );
+});
+
+it('names the scenarios that a fixed rate turns off', () => {
+  const system = systemWith({ dependencies: { db: { ...program, survives: ['kill', 'restart'] } } });
+  const skippedBy = (load: object) => scenariosNeedingOwnLoad(requestOf({ backend: 'sim', system, ...load }));
+  expect(skippedBy({})).toEqual([]);
+  expect(skippedBy({ rate: 10 })).toEqual(['refusing-outage', 'dependency-restart', 'silent-outage']);
 });

@@ -162,6 +162,18 @@ export function turnCountOf(request: RunRequest, mode: Scenario['mode']): number
   return request.nemeses === undefined && context.bug === undefined ? rotationOf(context).length : 1;
 }
 
+/** The scenarios that a swarm lacks only because the user has set its rate or time limit. */
+export function scenariosNeedingOwnLoad(request: RunRequest): readonly string[] {
+  if (request.nemeses !== undefined) {
+    return [];
+  }
+  const context = scenarioContext(request, 'swarm');
+  const { rate: _rate, timeLimitMs: _timeLimitMs, ...given } = request;
+  const kept = rotationOf(context);
+  const skipped = rotationOf({ ...context, given }).filter((scenario) => !kept.includes(scenario));
+  return [...new Set(skipped.map(({ name }) => name))];
+}
+
 /**
  * Returns the planted bug selected with `--bug`, if any, and the system options that are set either
  * explicitly or by that bug's preset.
