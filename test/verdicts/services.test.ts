@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { abruptExitWarning } from '../../src/checker/health/shutdowns.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
+import { run, withDirectory } from '../cli/command-line.ts';
 import { needsSimulatedRedis } from '../support/needs.ts';
 import { drawnSpecOf } from '../support/spec.ts';
 
@@ -29,6 +30,19 @@ it.each([
   expect(summary).toMatch(text);
   expect(warnings?.includes(abruptExitWarning)).toBe(style === 'ok-abrupt');
 });
+
+it.each([
+  ['bad-early-exit', /cause: n1 exits before it has answered all requests, at \S*deployed.js:34 /],
+  ['bad-no-exit', /cause: n1 is kept alive by 1 timer from \S*deployed.js:27 /],
+])('names the line that spoils the shutdown of %s', (style, cause) =>
+  withDirectory(async (directory) => {
+    const system = join(import.meta.dirname, 'accuracy/systems/deployed.mjs');
+    const flags = `--option style=${style} --backend sim --nodes 1 --seed 1 --time-limit 2 --rate 40`.split(' ');
+    const nemesis = ['--nemesis', 'kill:target=one:signal=term:at=1:for=0.1'];
+    const { stdout } = await run(['run', '--system', system, ...flags, ...nemesis, '--runs-dir', directory]);
+    expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(cause);
+  }),
+);
 
 it.skipIf(!needsSimulatedRedis()).each([
   ['ok-fallback', 'optional-outage', []],

@@ -10,10 +10,10 @@ import { extractFaults } from './faults.ts';
  * same whether or not a run is traced.
  */
 export interface CrashOrigin {
-  /** The innermost line of the user's code in the error's stack, such as `src/db.ts:12`. */
+  /** The innermost line of the user's code in the error's stack, or else that of a package. */
   readonly source?: string | undefined;
   /**
-   * If there is no such line, the connection whose event was being handled, such as
+   * Without a line of the user's, the connection whose event was being handled, such as
    * `pg's connection to db:5432, opened at src/db.ts:12`.
    */
   readonly connection?: string | undefined;
@@ -180,10 +180,8 @@ export function describeCrash({ node, cause, exitCode, output }: NodeCrashValue)
 }
 
 function describeOrigin({ source, connection }: CrashOrigin): string {
-  if (source !== undefined) {
-    return ` That happened at ${source}.`;
-  }
-  return connection === undefined ? '' : ` That happened on ${connection}.`;
+  const places = [source && `at ${source}`, connection && `on ${connection}`].filter(Boolean);
+  return places.length === 0 ? '' : ` That happened ${places.join(', ')}.`;
 }
 
 /**

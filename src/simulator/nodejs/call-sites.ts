@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../base/multimap.ts';
-import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
+import { callStack, lazyStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import { redisCall } from '../tracing/redis-traffic.ts';
 import type { MessageOrigin } from '../tracing/traffic.ts';
@@ -7,6 +7,8 @@ import { sourceLocation } from './source-maps.ts';
 
 /** Enough frames to get from a socket through a driver and a query builder to the user's code. */
 const maxFrames = 40;
+/** Enough frames to get out of the simulator and Node's streams. */
+const maxPlaceFrames = 12;
 
 /**
  * Finds the lines of the user's code that a simulated process acts for. Only processes of traced
@@ -27,6 +29,7 @@ export class CallSites {
   readonly #unsent = new Map<string, Map<object, MessageOrigin>>();
   /** The source of each call, for drivers that send a call again after reconnecting. */
   readonly #sources = new WeakMap<object, MessageOrigin>();
+  readonly #stacks = new WeakMap<object, () => string>();
   readonly #currentClient: () => string | undefined;
 
   constructor(project: string, currentClient = (): string | undefined => undefined) {
@@ -43,6 +46,30 @@ export class CallSites {
       }
     }
     return undefined;
+  }
+
+  /**
+   * The innermost line of a stack, also if it is in a package. It may be in a mere helper then, so
+   * the next file is named too: `pool/defer.js:7, called from pool/index.js:90`.
+   */
+  place(frames: readonly string[]): string | undefined {
+    const lines = frames.flatMap((frame) => this.source([frame]) ?? packageLineOf(frame) ?? []);
+    const [innermost] = lines;
+    if (innermost === undefined || innermost === this.source(frames)) {
+      return innermost;
+    }
+    const caller = lines.find((line) => fileOf(line) !== fileOf(innermost));
+    return caller === undefined ? innermost : `${innermost}, called from ${caller}`;
+  }
+
+  /** Notes where the program is as it does something to `subject`, such as creating a timer. */
+  remember(subject: object): void {
+    this.#stacks.set(subject, lazyStack(this.remember, maxPlaceFrames));
+  }
+
+  /** The place of the last call of `remember` for `subject`. */
+  recall(subject: object): string | undefined {
+    return this.place(parseStack(this.#stacks.get(subject)?.() ?? ''));
   }
 
   /**
@@ -104,15 +131,16 @@ export class CallSites {
   }
 
   /**
-   * Finds where an error ended the process. The stack of a socket's error has none of the user's
-   * code, so its connection is named instead.
+   * Finds where an error ended the process. If the stack has none of the user's code, as that of a
+   * socket's error does not, the connection is named too.
    */
   crashOrigin({ stack }: Error): CrashOrigin {
-    const source = this.source(parseStack(String(stack)));
+    const frames = parseStack(String(stack));
+    const source = this.source(frames);
     if (source !== undefined) {
       return { source };
     }
-    return this.connection === undefined ? {} : { connection: this.connection };
+    return { source: this.place(frames), connection: this.connection };
   }
 
   /** The packages in a stack above the user's code, innermost first. */
@@ -126,6 +154,16 @@ export class CallSites {
 /** The name of the installed package that a path is in, if any. */
 export function packageOf(path: string): string | undefined {
   return /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1];
+}
+
+/** Such as `pg-pool/index.js:35`. Undefined outside of the program's packages. */
+function packageLineOf(frame: string): string | undefined {
+  const line = /.*\/node_modules\/(.*):\d+$/.exec(frame)?.[1];
+  return line?.startsWith('raft-chaos/') ? undefined : line;
+}
+
+function fileOf(line: string): string {
+  return line.replace(/:\d+$/, '');
 }
 
 function currentFrames(): readonly string[] {

@@ -7,7 +7,9 @@ import { stripVTControlCharacters } from 'node:util';
 import { plural } from '../../base/format.ts';
 import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ServerLog } from '../../system/server-log.ts';
+import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { CallSites } from './call-sites.ts';
+import { getTransport } from './socket-transport.ts';
 
 /** A few turns of the event loop: Express logs in an immediate. */
 const pairingWindowNs = 30_000;
@@ -21,6 +23,8 @@ export class ServerRecorder {
   readonly #callSites: CallSites;
   readonly #handles: ReadonlySet<object>;
   readonly #accepted = new WeakMap<object, { readonly acceptedNs: number; readonly request: string }>();
+  /** The connection of each request in the log. */
+  readonly #sockets = new WeakMap<object, Socket>();
   /** The stack traces without a response yet, and the indices of the responses without a trace. */
   #traces: { readonly time: number; readonly text: string }[] = [];
   #responses: number[] = [];
@@ -36,8 +40,9 @@ export class ServerRecorder {
     const log = this.#log;
     const accepted = { acceptedNs: log.nowNs(), request: `${method} ${url}` };
     this.#accepted.set(response, accepted);
+    this.#sockets.set(accepted, socket);
     log.unanswered.add(accepted);
-    log.describeHandles ??= describeHandles.bind(null, this.#handles);
+    log.describeHandles ??= describeHandles.bind(null, this.#handles, null);
     // Unlike `finish`, this event precedes an exit that follows `end()` at once.
     response.once('prefinish', () => {
       if (!socket.destroyed) {
@@ -71,6 +76,24 @@ export class ServerRecorder {
     }
   }
 
+  /**
+   * Says how a process of a traced run ends. `exitedAt` is the place of its `process.exit`, if any.
+   * Null unless it has closed a server.
+   */
+  describeShutdown(callSites: CallSites, exitedAt?: string): Omit<TracedShutdown, 'time' | 'what' | 'node'> | null {
+    const { closedPorts, unanswered } = this.#log;
+    if (closedPorts.size === 0) {
+      return null;
+    }
+    const sockets = [...unanswered].map((accepted) => this.#sockets.get(accepted)!);
+    const destroyed = sockets.findLast((socket) => socket.destroyed);
+    return {
+      handles: describeHandles(this.#handles, callSites),
+      destroyedAt: destroyed && callSites.recall(getTransport(destroyed) ?? destroyed),
+      exitedAt: sockets.length > 0 ? exitedAt : undefined,
+    };
+  }
+
   onOutput(text: string): void {
     if (frameStart.test(text)) {
       this.#traces.push({ time: this.#log.nowNs(), text });
@@ -102,9 +125,12 @@ function headingOf(trace: string): string {
   return /\b\w*(?:error|exception)(?: \[\w+\])?: .*/i.exec(unwrapped)?.[0] ?? unwrapped.trim();
 }
 
-/** Such as `2 connections to port 5432` and `1 timer`. */
-function describeHandles(handles: ReadonlySet<object>): string[] {
-  const names = [...handles].map(nameOfHandle);
+/** Such as `2 connections to port 5432`, or with `callSites`, `1 timer from app.js:3`. */
+function describeHandles(handles: ReadonlySet<object>, callSites: CallSites | null): string[] {
+  const names = [...handles].map((handle) => {
+    const place = callSites?.recall(handle);
+    return place === undefined ? nameOfHandle(handle) : `${nameOfHandle(handle)} from ${place}`;
+  });
   return [...new Set(names)].map((name) => {
     const count = names.filter((other) => other === name).length;
     return name.replace(/^\w+/, (noun) => plural(count, noun));

@@ -10,6 +10,7 @@ import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import { parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ClusterInfo, SimulatedMachine } from '../../system/definition.ts';
+import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { BuiltinChanges } from './builtin-changes.ts';
 import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
@@ -161,12 +162,22 @@ export class SimProcess {
     machine.eventLoop.wrapEvents((event) => enterProcess(this, event));
     machine.eventLoop.onEnd(() => {
       this.isDead = true;
+      this.#traceShutdown();
       this.builtinChanges.end();
       restoreTimeZone();
       // Close the HTTP parsers in a later turn of the real event loop, because the current event
       // may still be using them.
       realSetImmediate(() => closeParsers(this.streams));
     });
+  }
+
+  #traceShutdown(): void {
+    const { callSites, machine, name } = this;
+    const shutdown = callSites && this.servers?.describeShutdown(callSites, callSites.recall(this));
+    if (shutdown && machine.trace) {
+      const line: TracedShutdown = { time: machine.trace.nowNs(), what: 'shutdown', node: name, ...shutdown };
+      machine.trace.append(`${JSON.stringify(line)}\n`);
+    }
   }
 
   /**
@@ -393,6 +404,7 @@ export class SimProcess {
 
   /** Exits the program like `process.exit`, calling its `exit` listeners first. */
   exit(reason: string): void {
+    this.callSites?.remember(this);
     try {
       this.#emitExit();
     } catch (error) {

@@ -105,8 +105,7 @@ export class Waits {
     const innermost = own.find(({ timeNs }) => timeNs === own.at(-1)?.timeNs);
     // A later promise may belong to a connection that was opened meanwhile.
     const awaited = promises.filter(({ timeNs }) => timeNs <= (innermost?.timeNs ?? timeNs));
-    const [maker = ''] = awaited.findLast(({ isContinuation }) => !isContinuation)?.frames ?? [];
-    const promise = this.#callSites.source([maker]) ?? /.*\/node_modules\/(?!raft-chaos\/)(.*):\d+$/.exec(maker)?.[1];
+    const promise = this.#callSites.place(awaited.findLast(({ isContinuation }) => !isContinuation)?.frames ?? []);
     return { client: handler?.client, source: innermost?.source, promise, sinceNs: promises.at(-1)?.timeNs };
   }
 }

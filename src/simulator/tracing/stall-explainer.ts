@@ -3,6 +3,7 @@
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
+import { formatList } from '../../checker/verdict.ts';
 import type { AnomalyFocus, StallCause } from '../../system/explanation.ts';
 import type { Transmission } from './traffic-cause.ts';
 
@@ -21,7 +22,7 @@ export interface TracedWait {
   readonly client: string | undefined;
   /** The line of the user's code that is suspended. */
   readonly source: string | undefined;
-  /** The line that made the awaited promise, such as `pg-pool/index.js:35`. */
+  /** The place that made the awaited promise, such as `pg-pool/index.js:35`. */
   readonly promise: string | undefined;
   readonly sinceNs: number | undefined;
 }
@@ -43,6 +44,10 @@ export class StallExplainer {
   readonly #programs: TracedWaits[] = [];
   /** The last call that was made for each request, and for each node outside its requests. */
   readonly #lastCalls = new Map<Transmission | string, Transmission>();
+  /** The last call from each node to each other machine. */
+  readonly #callsByReceiver = new Map<string, Transmission>();
+  /** The last request that each node has answered. */
+  readonly #lastAnswered = new Map<string, Transmission>();
   /** The calls outside any request, by their sender and their first words. */
   readonly #loops = new Map<string, { readonly count: number; readonly last: Transmission }>();
 
@@ -56,7 +61,8 @@ export class StallExplainer {
   }
 
   addCall(call: Transmission): void {
-    const { parent, sender, message } = call;
+    const { parent, sender, receiver, message } = call;
+    this.#callsByReceiver.set(`${sender} ${receiver}`, call);
     this.#lastCalls.set(parent ?? sender, call);
     if (parent === undefined) {
       const shape = `${sender} ${message.text.replaceAll(/'[^']*'?|\S*\d\S*/g, '#').slice(0, 60)}`;
@@ -64,11 +70,16 @@ export class StallExplainer {
     }
   }
 
+  addResponse(request: Transmission): void {
+    this.#lastAnswered.set(request.receiver, request);
+  }
+
   describe(): StallCause | null {
     const { kind, nodes = [] } = this.#focus.anomaly;
     for (const program of this.#programs.filter(({ node }) => nodes.length === 0 || nodes.includes(node))) {
       const stuck = kind === 'not-resumed' ? this.#describeStoppedLoop(program) : this.#describeWait(program);
-      const clauses = [...describeLoans(program), ...stuck];
+      const failing = kind === 'no-recovery' && stuck.length === 0 ? this.#describeFailures(program) : [];
+      const clauses = [...describeLoans(program), ...stuck, ...failing];
       if (clauses.length > 0) {
         return { nodes: [program.node], text: clauses.join('; '), isConclusive: kind === 'hang' };
       }
@@ -91,6 +102,26 @@ export class StallExplainer {
       return [`${subject} awaits no promise, but ${state}`, ...lastCall];
     }
     return [`${subject} ${describeAwait(wait, time)}`, ...lastCall];
+  }
+
+  /** Tells a dependency that still answers with errors from a node that no longer asks it. */
+  #describeFailures({ node }: TracedWaits): string[] {
+    const request = this.#lastAnswered.get(node);
+    if (request === undefined || !hasFailed(request)) {
+      return [];
+    }
+
+    const subject = `${node}'s handler of ${request.message.text} fails`;
+    const calls = [...this.#callsByReceiver.values()].filter(({ sender }) => sender === node);
+    const error = calls.find((call) => call.sentNs >= request.sentNs && hasFailed(call));
+    if (error !== undefined) {
+      return [`${subject} after ${quoteCall(error)} ${describeOutcome(error)}`];
+    }
+    const silences = calls
+      .filter(({ sentNs }) => request.sentNs - sentNs >= minAgeNs)
+      .map(({ receiver, sentNs }) => `${receiver} no request since ${formatElapsed(sentNs)}`);
+    const guess = 'it may have stopped reconnecting, or may be repeating an old error';
+    return silences.length === 0 ? [] : [`${subject}, and ${node} has sent ${formatList(silences)}: ${guess}`];
   }
 
   /** Prefers a loop whose last call failed, and then the busiest one. */
@@ -122,7 +153,8 @@ function describeAwait({ source, promise, sinceNs = 0 }: TracedWait, nowNs: numb
   if (nowNs - sinceNs < minAgeNs) {
     return `keeps running${place}`;
   }
-  return `waits${place} for a promise${promise === undefined ? '' : ` from ${promise}`} that never settles`;
+  const origin = promise?.replace(`, called from ${source}`, '');
+  return `waits${place} for a promise that never settles${origin === undefined ? '' : `, from ${origin}`}`;
 }
 
 function describeLoans({ node, time, loans }: TracedWaits): string[] {

@@ -4,6 +4,7 @@
 // with its response, into a `Transmission`. A message is relevant if it mentions the subject of the
 // anomaly: its element, or else the keys of its operations. At the end, traffic-cause.ts and
 // races.ts look for the request to blame, and stall-explainer.ts for the reason of a stall.
+// subscriptions.ts finds a lost subscription, and shutdown-cause.ts the line that spoiled a shutdown.
 
 import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -13,8 +14,10 @@ import { type AnomalyFocus, type ExplanationStep, isRead, type StallCause } from
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
 import { findRace, isStatement } from './races.ts';
+import { describeShutdown, type TracedShutdown } from './shutdown-cause.ts';
 import { StallExplainer, type TracedWaits } from './stall-explainer.ts';
-import { maxSummaryChars, type TracedMessage } from './traffic.ts';
+import { Subscriptions } from './subscriptions.ts';
+import { maxSummaryChars, type TracedClose, type TracedMessage } from './traffic.ts';
 import { findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
 
 /**
@@ -35,8 +38,10 @@ const causeFinders = new Map([
   ['lost', findLossCause],
 ]);
 
-/** No race explains a shutdown. The view of the whole run has no kind. */
-const kindsWithoutRaces = ['', 'dropped-request', 'shutdown-timeout'];
+const shutdownKinds = ['dropped-request', 'shutdown-timeout'];
+
+/** The anomalies that a missed notification can cause. */
+const missingDataKinds = ['lost', 'stale', 'stale-read', 'not-converged'];
 
 /** The summary of data in an unknown protocol, which is neither a request nor a response. */
 const unknownData = /^\d+ bytes$/;
@@ -55,6 +60,9 @@ class TrafficExplainer implements TraceExplainer {
   readonly #findCause: typeof findLossCause | undefined;
   readonly #files: FileCallExplainer;
   readonly #stalls: StallExplainer | undefined;
+  readonly #subscriptions = new Subscriptions();
+  /** The end of the first process that stopped on the anomaly's node since the anomaly began. */
+  #shutdown: TracedShutdown | null = null;
   /** The latest request that each node has received from each endpoint. */
   readonly #latestRequests = new Map<string, Transmission>();
   /**
@@ -95,15 +103,31 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   addEvent(timeNs: number, event: TracedEvent): void {
-    const message = event as TracedMessage | TracedFileCall | TracedWaits;
-    if (message.what === 'waits') {
-      this.#stalls?.addWaits(message);
-    } else if (message.what === 'file') {
-      this.#addFileCall(timeNs, message);
-    } else if (message.what === 'sent') {
-      this.#send(timeNs, message);
-    } else {
-      this.#receive(timeNs, message);
+    const message = event as TracedMessage | TracedFileCall | TracedWaits | TracedShutdown | TracedClose;
+    const { anomaly, fromNs, untilNs } = this.#focus;
+    switch (message.what) {
+      case 'sent':
+        this.#send(timeNs, message);
+        break;
+      case 'received':
+        this.#receive(timeNs, message);
+        break;
+      case 'file':
+        this.#addFileCall(timeNs, message);
+        break;
+      case 'waits':
+        this.#stalls?.addWaits(message);
+        break;
+      case 'closed':
+        if (timeNs <= untilNs) {
+          this.#subscriptions.addClose(message.from, timeNs);
+        }
+        break;
+      case 'shutdown':
+        if (timeNs >= fromNs && anomaly.nodes?.includes(message.node)) {
+          this.#shutdown ??= message;
+        }
+        break;
     }
   }
 
@@ -150,20 +174,35 @@ class TrafficExplainer implements TraceExplainer {
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
     }
 
-    if (cause || this.#focus.stall || kindsWithoutRaces.includes(this.#focus.anomaly.kind)) {
+    // The view of the whole run has no kind.
+    const other = cause || this.#focus.anomaly.kind === '' ? null : this.#findOtherCause();
+    if (other === null) {
       return;
     }
-    const { operations } = this.#focus;
+    const { node, timeNs, text } = other;
+    const step = { kind: 'event', priority: priorities.cause, isCited: true, isViolation: true } as const;
+    this.#onStep({ ...step, timeNs, nodes: [node], text });
+  }
+
+  /** Finds a cause that is not a single message. */
+  #findOtherCause(): { readonly node: string; readonly timeNs: number; readonly text: string } | null {
+    const { anomaly, operations, stall, untilNs } = this.#focus;
+    if (shutdownKinds.includes(anomaly.kind)) {
+      const text = this.#shutdown && describeShutdown(anomaly.kind, this.#shutdown);
+      return text === null ? null : { node: this.#shutdown!.node, timeNs: untilNs, text };
+    }
+
+    const nodes = operations.map(({ invocation }) => invocation.node);
+    const lost = missingDataKinds.includes(anomaly.kind) ? this.#subscriptions.findLost(untilNs, nodes) : null;
+    if (lost !== null || stall !== undefined) {
+      return lost;
+    }
+
     const cited = this.#clientRequests.filter((request) =>
       operations.some((pair) => pair.invocation.node === request.receiver && succeededDuring(pair, request)),
     );
     const race = findRace(this.#statements, cited);
-    if (race === null) {
-      return;
-    }
-    const { receiver, sentNs } = race.request;
-    const step = { kind: 'event', priority: priorities.cause, isCited: true, isViolation: true } as const;
-    this.#onStep({ ...step, timeNs: sentNs, nodes: [receiver], text: race.text });
+    return race && { node: race.request.receiver, timeNs: race.request.sentNs, text: race.text };
   }
 
   #addFileCall(timeNs: number, call: TracedFileCall): void {
@@ -187,6 +226,7 @@ class TrafficExplainer implements TraceExplainer {
     const sent = this.#createTransmission(timeNs, message, request);
     if (request !== undefined) {
       request.response = sent;
+      this.#stalls?.addResponse(request);
     }
 
     // Omit messages to and from clients, because the explanation already shows the clients'
@@ -202,6 +242,7 @@ class TrafficExplainer implements TraceExplainer {
       return;
     }
 
+    this.#subscriptions.addRequest(sent);
     if (isStatement(text)) {
       this.#statements.push(sent);
       if (this.#statements.length > maxStatements) {

@@ -20,6 +20,9 @@ const maxHeaderBytes = 16_384;
 /** The maximum length of a header's value in a trace, in characters. */
 const maxHeaderValueChars = 200;
 
+/** The framing before each chunk of a body. */
+const chunkSizeLine = /(?:^|\r\n)[\da-f]+\r\n/gi;
+
 type Headers = NonNullable<ExplanationStep['headers']>;
 
 /**
@@ -56,6 +59,14 @@ export interface TracedMessage extends MessageOrigin {
   readonly headers?: Headers;
 }
 
+/** A trace entry for a connection that has ended, for whatever reason. */
+export interface TracedClose {
+  readonly time: number;
+  readonly what: 'closed';
+  /** The node's own endpoint. */
+  readonly from: string;
+}
+
 /**
  * Recognizes HTTP, PostgreSQL and Redis messages in one direction of a connection, and summarizes
  * each one.
@@ -64,8 +75,10 @@ export class TrafficDecoder {
   readonly #onMessage: OnMessage;
   /** The buffered start of a message whose headers are still incomplete. */
   #head = '';
-  /** The current message's description, and the number of body bytes still expected. */
-  #summary = '';
+  /** The current message's method and path, or else its status. */
+  #startLine = '';
+  #body = '';
+  #isChunked = false;
   #remainingBodyBytes = 0;
   /** Null if the current message is a response. */
   #request: { readonly call: string; readonly headers: Headers } | null = null;
@@ -120,9 +133,11 @@ export class TrafficDecoder {
     const length = /\r\ncontent-length: *(\d+)/i.exec(head)?.[1];
     // The body length is unknown for a response without `Content-Length` and for any message with
     // `Transfer-Encoding`. The trace treats the data received so far as the whole body.
-    const isLengthUnknown = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
+    this.#isChunked = /\r\ntransfer-encoding: */i.test(head);
+    const isLengthUnknown = length === undefined && (status !== undefined || this.#isChunked);
 
-    this.#summary = `${call ?? status} `;
+    this.#startLine = `${call ?? status}`;
+    this.#body = '';
     this.#request = call === undefined ? null : { call, headers: parseHeaders(head) };
     this.#remainingBodyBytes = isLengthUnknown ? rest.length : Number(length ?? 0);
     if (this.#remainingBodyBytes === 0) {
@@ -135,8 +150,8 @@ export class TrafficDecoder {
   #readBody(bytes: Buffer): Buffer {
     const body = bytes.subarray(0, this.#remainingBodyBytes);
     this.#remainingBodyBytes -= body.length;
-    if (this.#summary.length < maxRedactedChars) {
-      this.#summary += body.toString('utf8', 0, maxRedactedChars);
+    if (this.#body.length < maxRedactedChars) {
+      this.#body += body.toString('utf8', 0, maxRedactedChars);
     }
     if (this.#remainingBodyBytes === 0) {
       this.#emit();
@@ -145,8 +160,11 @@ export class TrafficDecoder {
   }
 
   #emit(): void {
-    const text = redactMessage(this.#summary.slice(0, maxRedactedChars));
-    this.#onMessage(text.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
+    const body = this.#isChunked ? this.#body.replaceAll(chunkSizeLine, '') : this.#body;
+    const text = redactMessage(`${this.#startLine} ${body}`.slice(0, maxRedactedChars));
+    // Causes quote the summary inside a sentence.
+    const line = text.replaceAll(/\s*[\r\n]\s*/g, ' ');
+    this.#onMessage(line.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
   }
 }
 

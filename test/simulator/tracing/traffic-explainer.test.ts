@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Operation, Pair } from '../../../src/history/operation.ts';
 import { trafficObserver } from '../../../src/simulator/tracing/traffic-explainer.ts';
 import type { ExplanationStep } from '../../../src/system/explanation.ts';
@@ -18,7 +18,9 @@ const pair: Pair = { invocation, completion: { ...invocation, index: 1, time: 10
 
 function explain(kind: string, messages: readonly Message[], details: Record<string, number> = { element: 17 }) {
   const anomaly = { kind, sentence: '', operations: [0], details };
-  const stall = kind === 'not-resumed' ? { fromNs: 50, untilNs: 100, lagging: [], faulted: [] } : undefined;
+  const stall = ['not-resumed', 'no-recovery'].includes(kind)
+    ? { fromNs: 50, untilNs: 100, lagging: [], faulted: [] }
+    : undefined;
   const focus = { anomaly, stall, fromNs: 0, untilNs: 100, rule: null, operations: [pair], cited: new Set([0]) };
   const steps: ExplanationStep[] = [];
   const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (step) => steps.push(step), {});
@@ -132,4 +134,49 @@ it('does not claim that a value was never sent, if the trace has shortened a mes
     explain('lost', [[1, 2, 'n1:1', 'db:5', text]]).explainer.describeConflict(pair);
   expect(conflictAfter('INSERT 3')).not.toBe('');
   expect(conflictAfter('INSERT '.padEnd(200, 'x'))).toBe('');
+});
+
+describe('a subscription whose connection has closed', () => {
+  function causesAfter(later: readonly string[]) {
+    const anomaly = { kind: 'lost', sentence: '', operations: [0] };
+    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, operations: [pair], cited: new Set([0]) };
+    const steps: ExplanationStep[] = [];
+    const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (step) => steps.push(step), {});
+    const events = [
+      { time: 1, what: 'sent', from: 'n1:1', to: 'db:5', text: 'LISTEN jobs' },
+      { time: 2, what: 'closed', from: 'n1:1' },
+      ...later.map((text) => ({ time: 3, what: 'sent', from: 'n1:2', to: 'db:5', text })),
+    ];
+    for (const event of events) {
+      explainer.addEvent(event.time, event);
+    }
+    explainer.finish(10e9);
+    return steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
+  }
+
+  it('is the cause of missing data', () => {
+    expect(causesAfter(['SELECT 1'])).toEqual([expect.stringContaining('`LISTEN jobs`')]);
+  });
+  it('is not if it was renewed', () => expect(causesAfter(['LISTEN jobs_2'])).toEqual([]));
+});
+
+it.each([
+  [
+    [
+      [9e9, 9e9 + 1, 'n1:2', 'db:5', 'EVALSHA 1f'],
+      [9e9 + 2, 9e9 + 3, 'db:5', 'n1:2', 'ERROR NOSCRIPT'],
+    ],
+    /EVALSHA 1f.*NOSCRIPT/,
+  ],
+  [[], /has sent db no request since 1.0 s/],
+] as const)('says whether a node that keeps failing still asks its database', (calls, cause) => {
+  const { explainer } = explain('no-recovery', [
+    [1e9, 1e9 + 1, 'n1:1', 'db:5', 'PING'],
+    [9e9 - 2, 9e9 - 1, 'client:1', 'n1:80', 'GET /'],
+    ...calls,
+    [9e9 + 4, null, 'n1:80', 'client:1', '500'],
+  ]);
+  const end = { time: 10e9, what: 'waits', node: 'n1', waits: [], loans: [] };
+  explainer.addEvent(end.time, end);
+  expect(explainer.describeStall?.()?.text).toMatch(cause);
 });

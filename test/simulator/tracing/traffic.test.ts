@@ -21,6 +21,13 @@ it.each([30, 50, 1000])('decodes HTTP messages in chunks of %i bytes', (size) =>
   expect(summaries).toEqual(['POST /orders {"item":3}', 'GET /orders/1', '201 "é"']);
 });
 
+it('shows a chunked body on one line, without its framing', () => {
+  const summaries: string[] = [];
+  const response = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nk1\nk\r\n2\r\n2\n\r\n0\r\n\r\n';
+  new TrafficDecoder((text) => summaries.push(text)).push(Buffer.from(response));
+  expect(summaries).toEqual(['200 k1 k2']);
+});
+
 it('decodes several messages in one chunk, even after a large body', () => {
   const summaries: string[] = [];
   const large = `PUT /photo HTTP/1.1\r\ncontent-length: 40000\r\n\r\n${'x'.repeat(40_000)}`;

@@ -12,7 +12,13 @@ import { Duplex } from 'node:stream';
 import type { ChaosError } from '../../../base/errors.ts';
 import type { Socket as KernelSocket, SocketEvents } from '../../../base/ports/sockets.ts';
 import { unknownHostWarning } from '../../../system/stubs.ts';
-import { createTraceDecoder, type TracedMessage, type TrafficDecoder, tracedLayer } from '../../tracing/traffic.ts';
+import {
+  createTraceDecoder,
+  type TracedClose,
+  type TracedMessage,
+  type TrafficDecoder,
+  tracedLayer,
+} from '../../tracing/traffic.ts';
 import { legacyBaseClass } from '../callable-class.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { type SyscallDetails, systemError } from '../system-error.ts';
@@ -237,6 +243,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     const hostName = options.host || 'localhost';
     const peer = options.path || `${hostName}:${options.port}`;
     this.#description = this.#host.simProcess.callSites?.describeConnection(peer);
+    this.#host.simProcess.callSites?.remember(this);
 
     if (options.path) {
       this.#connectToPath(options.path);
@@ -360,6 +367,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (error) {
       this.#nameInCrashReports();
     }
+    this.#traceClose();
     this.connecting = false;
     this.#isOpen = false;
     this.#idleTimer.stop();
@@ -478,6 +486,17 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       callSites?.originOfMessage(call),
     );
     this.#decoders[direction].push(bytes);
+  }
+
+  #traceClose(): void {
+    const { machine, callSites } = this.#host.simProcess;
+    if (!machine.trace || this.#handle === null) {
+      return;
+    }
+    callSites?.remember(this);
+    const { host, port } = this.#handle.local;
+    const line: TracedClose = { time: machine.trace.nowNs(), what: 'closed', from: `${host}:${port}` };
+    machine.trace.append(`${JSON.stringify(line)}\n`);
   }
 
   #onData(bytes: Uint8Array): void {

@@ -63,6 +63,7 @@ class Timeout {
     this.#id = id;
     this.#args = args;
     this.#repeats = repeats;
+    process.callSites?.remember(this);
     this.#start();
   }
 

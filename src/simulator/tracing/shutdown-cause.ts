@@ -1,0 +1,31 @@
+// Says why a graceful shutdown dropped a request or did not end. The evidence is the line
+// `shutdown`, which a process that has closed its server adds to its trace as it ends.
+
+import { formatList } from '../../checker/verdict.ts';
+
+/** A *place* is a line of code, perhaps with its caller: `db/pool.js:12, called from app.js:3`. */
+export interface TracedShutdown {
+  readonly time: number;
+  readonly what: 'shutdown';
+  readonly node: string;
+  /** Whatever still kept the process alive, such as `1 timer from app.js:3`. */
+  readonly handles: readonly string[];
+  /** The place that destroyed the connection of a request without a response. */
+  readonly destroyedAt: string | undefined;
+  /** The place that called `process.exit` while a request had no response. */
+  readonly exitedAt: string | undefined;
+}
+
+/** Returns the cause of an anomaly of the checker `shutdowns`, or null if the trace has none. */
+export function describeShutdown(
+  kind: string,
+  { node, handles, destroyedAt, exitedAt }: TracedShutdown,
+): string | null {
+  if (kind === 'shutdown-timeout') {
+    return handles.length === 0 ? null : `${node} is kept alive by ${formatList(handles)}`;
+  }
+  if (destroyedAt !== undefined) {
+    return `${node} destroys a connection whose request it has not answered, at ${destroyedAt}`;
+  }
+  return exitedAt === undefined ? null : `${node} exits before it has answered all requests, at ${exitedAt}`;
+}

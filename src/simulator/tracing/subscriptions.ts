@@ -1,0 +1,51 @@
+// A subscription ends with its connection. A program that does not renew it misses all later
+// notifications, without any error, so its caches go stale and its jobs wait.
+
+import { formatElapsed } from '../../base/format.ts';
+import type { Transmission } from './traffic-cause.ts';
+
+const subscribe = /^(?:listen|[ps]?subscribe) /i;
+const unsubscribe = /^(?:unlisten|[ps]?unsubscribe)\b/i;
+
+/** A younger loss may just not have been repaired yet. */
+const minAgeNs = 3e9;
+
+export class Subscriptions {
+  /** Each node's latest subscription. Channels may have random names, so any one renews all. */
+  readonly #byNode = new Map<string, { readonly request: Transmission; closedNs?: number }>();
+
+  addRequest(request: Transmission): void {
+    const { sender, message, parent } = request;
+    const isSubscribing = subscribe.test(message.text);
+    if (isSubscribing || unsubscribe.test(message.text)) {
+      this.#byNode.delete(sender);
+    }
+    // A handler's subscription may rightly end with its request.
+    if (isSubscribing && parent === undefined) {
+      this.#byNode.set(sender, { request });
+    }
+  }
+
+  /** `endpoint` is the program's end of the connection, such as `n1:32768`. */
+  addClose(endpoint: string, timeNs: number): void {
+    const subscription = [...this.#byNode.values()].find(({ request }) => request.message.from === endpoint);
+    if (subscription !== undefined) {
+      subscription.closedNs ??= timeNs;
+    }
+  }
+
+  /** Describes a subscription that is missing at `nowNs`, if possible that of one of `nodes`. */
+  findLost(nowNs: number, nodes: readonly unknown[]): { node: string; timeNs: number; text: string } | null {
+    const lost = [...this.#byNode.values()].filter(({ closedNs = nowNs }) => nowNs - closedNs >= minAgeNs);
+    const found = lost.find(({ request }) => nodes.includes(request.sender)) ?? lost[0];
+    if (found?.closedNs === undefined) {
+      return null;
+    }
+
+    const { sender, receiver, message } = found.request;
+    const source = message.source === undefined ? '' : ` (${message.source})`;
+    const loss = `${sender} loses its subscription \`${message.text}\`${source} at ${formatElapsed(found.closedNs)}`;
+    const text = `${loss}, when its connection to ${receiver} closes, and does not subscribe again`;
+    return { node: sender, timeNs: nowNs, text };
+  }
+}
