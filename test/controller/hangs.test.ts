@@ -10,7 +10,10 @@ const module = join(import.meta.dirname, '../support/hanging/system.mjs');
 async function simulate(style: string, nemesis: string, expectedErrors: RegExp[] = []) {
   const loaded = await loadSystem(module);
   const system = { ...loaded, definition: { ...loaded.definition, expectedErrors } };
-  const spec = specOf({ backend: 'sim', system, timeLimitMs: 3000, rate: 20, nemeses: [nemesis] }, 1);
+  const spec = specOf(
+    { backend: 'sim', system, workload: 'unique-ids', timeLimitMs: 3000, rate: 20, nemeses: [nemesis] },
+    1,
+  );
   const options = { ...spec, system: { ...spec.system, options: { style } } };
   const { results } = await simulateRun(options, { system: system.definition });
   return {
@@ -46,7 +49,7 @@ it.each([
   ['leaks', /took 2 connections from a pool at \S*server.mjs:11,.* from \S*pool.mjs:6\b/],
 ])('names the line of a handler that %s', (style, cause) =>
   withDirectory(async (directory) => {
-    const flags = `--option style=${style} --backend sim --nemesis none --seed 1 --time-limit 2 --rate 20`;
+    const flags = `--option style=${style} --workload unique-ids --backend sim --nemesis none --seed 1 --time-limit 2 --rate 20`;
     const { stdout } = await run(['run', '--system', module, ...flags.split(' '), '--runs-dir', directory]);
     expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(cause);
   }),
