@@ -76,7 +76,7 @@ describe('an error of a service', () => {
   it.each<[string, readonly Call[]]>([
     ['a 4xx', [request(5, status(429))]],
     ['at the start', [request(0.5, status(503))]],
-    ['in a route that may still be connecting', [request(5, status(500), 0.01, 'read')]],
+    ['in a route that may still be connecting', [request(5, status(500, 'TypeError: fetch failed'), 0.01, 'read')]],
     ['on a node that never recovers', [request(201, status(503))]],
     ['in flight when the fault begins', [request(5, timeout, 2), fault('pause', 6, 7)]],
     ['backing off after a long outage', [fault('kill', 2, 42), ...errorsFrom(120, 20)]],

@@ -52,7 +52,8 @@ const minInnerTimeoutNs = 100e6;
 const loadSampleNs = 1e9;
 
 /** The errors of a race or of a bug in the code, which slowness alone does not cause. */
-const logicError = /deadlock|serializ|duplicate key|constraint|TypeError|ReferenceError|Cannot read prop/i;
+const logicError =
+  /deadlock|serializ|duplicate key|constraint|TypeError(?!: (fetch failed|terminated))|ReferenceError|Cannot read prop/i;
 
 export const overloadWarning =
   'requests timed out without a fault while others were slow, so the load may be too high: lower --rate, or raise --op-timeout';

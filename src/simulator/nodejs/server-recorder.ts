@@ -85,12 +85,13 @@ export class ServerRecorder {
     if (closedPorts.size === 0) {
       return null;
     }
-    const sockets = [...unanswered].map((accepted) => this.#sockets.get(accepted)!);
-    const destroyed = sockets.findLast((socket) => socket.destroyed);
+    // Older requests may have been dropped before this shutdown.
+    const last = [...unanswered].at(-1);
+    const socket = last && this.#sockets.get(last);
     return {
       handles: describeHandles(this.#handles, callSites),
-      destroyedAt: destroyed && callSites.recall(getTransport(destroyed) ?? destroyed),
-      exitedAt: sockets.length > 0 ? exitedAt : undefined,
+      destroyedAt: socket?.destroyed ? callSites.recall(getTransport(socket) ?? socket) : undefined,
+      exitedAt: socket?.writable ? exitedAt : undefined,
     };
   }
 
@@ -140,6 +141,9 @@ function describeHandles(handles: ReadonlySet<object>, callSites: CallSites | nu
 function nameOfHandle(handle: Partial<Socket> & { readonly server?: unknown; readonly listening?: boolean }): string {
   if (handle.remotePort !== undefined) {
     return handle.server ? 'connection from clients' : `connection to port ${handle.remotePort}`;
+  }
+  if (handle.connecting) {
+    return 'connection that is being opened';
   }
   return handle.listening ? 'server' : 'timer';
 }

@@ -107,13 +107,17 @@ export class StallExplainer {
   /** Tells a dependency that still answers with errors from a node that no longer asks it. */
   #describeFailures({ node }: TracedWaits): string[] {
     const request = this.#lastAnswered.get(node);
-    if (request === undefined || !hasFailed(request)) {
+    const healedNs = this.#focus.stall?.fromNs ?? 0;
+    if (request === undefined || request.sentNs < healedNs || !isAnsweredWithError(request)) {
       return [];
     }
 
     const subject = `${node}'s handler of ${request.message.text} fails`;
     const calls = [...this.#callsByReceiver.values()].filter(({ sender }) => sender === node);
-    const error = calls.find((call) => call.sentNs >= request.sentNs && hasFailed(call));
+    // The asynchronous context is often lost in a driver, so the time has to tell too.
+    const isForRequest = ({ parent = request, sentNs }: Transmission): boolean =>
+      parent === request && request.sentNs <= sentNs && sentNs <= request.response!.sentNs;
+    const error = calls.filter(isForRequest).find(isAnsweredWithError);
     if (error !== undefined) {
       return [`${subject} after ${quoteCall(error)} ${describeOutcome(error)}`];
     }
@@ -121,7 +125,9 @@ export class StallExplainer {
       .filter(({ sentNs }) => request.sentNs - sentNs >= minAgeNs)
       .map(({ receiver, sentNs }) => `${receiver} no request since ${formatElapsed(sentNs)}`);
     const guess = 'it may have stopped reconnecting, or may be repeating an old error';
-    return silences.length === 0 ? [] : [`${subject}, and ${node} has sent ${formatList(silences)}: ${guess}`];
+    return silences.length < Math.max(1, calls.length)
+      ? []
+      : [`${subject}, and ${node} has sent ${formatList(silences)}: ${guess}`];
   }
 
   /** Prefers a loop whose last call failed, and then the busiest one. */
@@ -153,7 +159,8 @@ function describeAwait({ source, promise, sinceNs = 0 }: TracedWait, nowNs: numb
   if (nowNs - sinceNs < minAgeNs) {
     return `keeps running${place}`;
   }
-  const origin = promise?.replace(`, called from ${source}`, '');
+  const caller = `, called from ${source}`;
+  const origin = promise?.endsWith(caller) ? promise.slice(0, -caller.length) : promise;
   return `waits${place} for a promise that never settles${origin === undefined ? '' : `, from ${origin}`}`;
 }
 
@@ -172,8 +179,12 @@ function quoteCall({ receiver, message: { text, source } }: Transmission): strin
   return `\`${text}\` to ${receiver}${source === undefined ? '' : ` (${source})`}`;
 }
 
-function hasFailed({ response }: Transmission): boolean {
-  return response?.arrivedNs == null || /^(ERROR|5\d\d)/.test(response.message.text);
+function hasFailed(call: Transmission): boolean {
+  return call.response?.arrivedNs == null || isAnsweredWithError(call);
+}
+
+function isAnsweredWithError({ response }: Transmission): boolean {
+  return /^(ERROR|5\d\d)/.test(response?.message.text ?? '');
 }
 
 function describeOutcome({ arrivedNs, response }: Transmission): string {

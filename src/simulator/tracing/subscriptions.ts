@@ -2,7 +2,7 @@
 // notifications, without any error, so its caches go stale and its jobs wait.
 
 import { formatElapsed } from '../../base/format.ts';
-import type { Transmission } from './traffic-cause.ts';
+import type { Cause, Transmission } from './traffic-cause.ts';
 
 const subscribe = /^(?:listen|[ps]?subscribe) /i;
 const unsubscribe = /^(?:unlisten|[ps]?unsubscribe)\b/i;
@@ -34,10 +34,16 @@ export class Subscriptions {
     }
   }
 
-  /** Describes a subscription that is missing at `nowNs`, if possible that of one of `nodes`. */
-  findLost(nowNs: number, nodes: readonly unknown[]): { node: string; timeNs: number; text: string } | null {
-    const lost = [...this.#byNode.values()].filter(({ closedNs = nowNs }) => nowNs - closedNs >= minAgeNs);
-    const found = lost.find(({ request }) => nodes.includes(request.sender)) ?? lost[0];
+  /** A process that has stopped needs no subscription. */
+  addExit(node: string): void {
+    this.#byNode.delete(node);
+  }
+
+  /** Describes a subscription that one of `nodes` has lacked from `fromNs` until `untilNs`. */
+  findLost(nodes: readonly string[], fromNs: number, untilNs: number): Cause | null {
+    const found = nodes
+      .map((node) => this.#byNode.get(node))
+      .find((each) => (each?.closedNs ?? Infinity) <= Math.min(fromNs, untilNs - minAgeNs));
     if (found?.closedNs === undefined) {
       return null;
     }
@@ -46,6 +52,6 @@ export class Subscriptions {
     const source = message.source === undefined ? '' : ` (${message.source})`;
     const loss = `${sender} loses its subscription \`${message.text}\`${source} at ${formatElapsed(found.closedNs)}`;
     const text = `${loss}, when its connection to ${receiver} closes, and does not subscribe again`;
-    return { node: sender, timeNs: nowNs, text };
+    return { node: sender, timeNs: untilNs, text };
   }
 }

@@ -25,6 +25,13 @@ export interface TrafficCause {
   readonly clause: string;
 }
 
+/** A cause that is not a single message, as a sentence about a node. */
+export interface Cause {
+  readonly node: string;
+  readonly timeNs: number;
+  readonly text: string;
+}
+
 /** A request that was sent again, and its first attempt. */
 interface Repetition {
   readonly first: Transmission;

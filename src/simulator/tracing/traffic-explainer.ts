@@ -18,7 +18,7 @@ import { describeShutdown, type TracedShutdown } from './shutdown-cause.ts';
 import { StallExplainer, type TracedWaits } from './stall-explainer.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { maxSummaryChars, type TracedClose, type TracedMessage } from './traffic.ts';
-import { findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
+import { type Cause, findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
 
 /**
  * Shows the messages that simulated programs exchanged before an anomaly, and what they did to
@@ -124,6 +124,9 @@ class TrafficExplainer implements TraceExplainer {
         }
         break;
       case 'shutdown':
+        if (timeNs <= untilNs) {
+          this.#subscriptions.addExit(message.node);
+        }
         if (timeNs >= fromNs && anomaly.nodes?.includes(message.node)) {
           this.#shutdown ??= message;
         }
@@ -184,25 +187,32 @@ class TrafficExplainer implements TraceExplainer {
     this.#onStep({ ...step, timeNs, nodes: [node], text });
   }
 
-  /** Finds a cause that is not a single message. */
-  #findOtherCause(): { readonly node: string; readonly timeNs: number; readonly text: string } | null {
-    const { anomaly, operations, stall, untilNs } = this.#focus;
+  #findOtherCause(): Cause | null {
+    const { anomaly, stall, untilNs } = this.#focus;
     if (shutdownKinds.includes(anomaly.kind)) {
       const text = this.#shutdown && describeShutdown(anomaly.kind, this.#shutdown);
       return text === null ? null : { node: this.#shutdown!.node, timeNs: untilNs, text };
     }
+    const race = stall === undefined ? this.#findRace() : null;
+    return race ?? (missingDataKinds.includes(anomaly.kind) ? this.#findLostSubscription() : null);
+  }
 
-    const nodes = operations.map(({ invocation }) => invocation.node);
-    const lost = missingDataKinds.includes(anomaly.kind) ? this.#subscriptions.findLost(untilNs, nodes) : null;
-    if (lost !== null || stall !== undefined) {
-      return lost;
-    }
-
+  #findRace(): Cause | null {
     const cited = this.#clientRequests.filter((request) =>
-      operations.some((pair) => pair.invocation.node === request.receiver && succeededDuring(pair, request)),
+      this.#focus.operations.some(
+        (pair) => pair.invocation.node === request.receiver && succeededDuring(pair, request),
+      ),
     );
     const race = findRace(this.#statements, cited);
     return race && { node: race.request.receiver, timeNs: race.request.sentNs, text: race.text };
+  }
+
+  /** A reader has missed a write only if it had lost its subscription by then. */
+  #findLostSubscription(): Cause | null {
+    const { operations, untilNs } = this.#focus;
+    const readers = operations.flatMap(({ invocation }) => (isRead(invocation) ? (invocation.node ?? []) : []));
+    const lastWrite = operations.findLast(({ invocation }) => !isRead(invocation));
+    return this.#subscriptions.findLost(readers, lastWrite?.completion?.time ?? untilNs, untilNs);
   }
 
   #addFileCall(timeNs: number, call: TracedFileCall): void {

@@ -20,9 +20,6 @@ const maxHeaderBytes = 16_384;
 /** The maximum length of a header's value in a trace, in characters. */
 const maxHeaderValueChars = 200;
 
-/** The framing before each chunk of a body. */
-const chunkSizeLine = /(?:^|\r\n)[\da-f]+\r\n/gi;
-
 type Headers = NonNullable<ExplanationStep['headers']>;
 
 /**
@@ -151,7 +148,8 @@ export class TrafficDecoder {
     const body = bytes.subarray(0, this.#remainingBodyBytes);
     this.#remainingBodyBytes -= body.length;
     if (this.#body.length < maxRedactedChars) {
-      this.#body += body.toString('utf8', 0, maxRedactedChars);
+      const start = body.subarray(0, maxRedactedChars);
+      this.#body += this.#isChunked ? chunksOf(start).join(' ') : start.toString();
     }
     if (this.#remainingBodyBytes === 0) {
       this.#emit();
@@ -160,12 +158,22 @@ export class TrafficDecoder {
   }
 
   #emit(): void {
-    const body = this.#isChunked ? this.#body.replaceAll(chunkSizeLine, '') : this.#body;
-    const text = redactMessage(`${this.#startLine} ${body}`.slice(0, maxRedactedChars));
+    const text = redactMessage(`${this.#startLine} ${this.#body}`.slice(0, maxRedactedChars));
     // Causes quote the summary inside a sentence.
     const line = text.replaceAll(/\s*[\r\n]\s*/g, ' ');
     this.#onMessage(line.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
   }
+}
+
+/** The data of a chunked body, of which the last chunk may be incomplete. */
+function chunksOf(body: Buffer): string[] {
+  const sizeLine = /^([\da-f]+).*\r\n/i.exec(body.toString('latin1'));
+  if (sizeLine === null) {
+    return [];
+  }
+  const start = sizeLine[0].length;
+  const end = start + Number.parseInt(sizeLine[1]!, 16);
+  return [body.subarray(start, end).toString(), ...chunksOf(body.subarray(end + '\r\n'.length))];
 }
 
 function parseHeaders(head: string): Headers {

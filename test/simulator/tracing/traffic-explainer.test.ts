@@ -137,14 +137,16 @@ it('does not claim that a value was never sent, if the trace has shortened a mes
 });
 
 describe('a subscription whose connection has closed', () => {
-  function causesAfter(later: readonly string[]) {
+  function causesAfter(later: readonly string[], { reader = 'n1', closedNs = 2 } = {}) {
+    const read = { ...invocation, index: 2, f: 'read', node: reader };
+    const operations = [pair, { invocation: read, completion: read }];
     const anomaly = { kind: 'lost', sentence: '', operations: [0] };
-    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, operations: [pair], cited: new Set([0]) };
+    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, operations, cited: new Set([0]) };
     const steps: ExplanationStep[] = [];
     const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (step) => steps.push(step), {});
     const events = [
       { time: 1, what: 'sent', from: 'n1:1', to: 'db:5', text: 'LISTEN jobs' },
-      { time: 2, what: 'closed', from: 'n1:1' },
+      { time: closedNs, what: 'closed', from: 'n1:1' },
       ...later.map((text) => ({ time: 3, what: 'sent', from: 'n1:2', to: 'db:5', text })),
     ];
     for (const event of events) {
@@ -157,6 +159,8 @@ describe('a subscription whose connection has closed', () => {
   it('is the cause of missing data', () => {
     expect(causesAfter(['SELECT 1'])).toEqual([expect.stringContaining('`LISTEN jobs`')]);
   });
+  it('is not if another node read', () => expect(causesAfter([], { reader: 'n2' })).toEqual([]));
+  it('is not if it outlasted the write', () => expect(causesAfter([], { closedNs: 1e9 })).toEqual([]));
   it('is not if it was renewed', () => expect(causesAfter(['LISTEN jobs_2'])).toEqual([]));
 });
 
@@ -179,4 +183,15 @@ it.each([
   const end = { time: 10e9, what: 'waits', node: 'n1', waits: [], loans: [] };
   explainer.addEvent(end.time, end);
   expect(explainer.describeStall?.()?.text).toMatch(cause);
+});
+
+it('does not say that a handler fails if it responded with success', () => {
+  const { explainer } = explain('no-recovery', [
+    [1e9, 1e9 + 1, 'n1:1', 'db:5', 'PING'],
+    [9e9, 9e9 + 1, 'client:1', 'n1:80', 'GET /'],
+    [9e9 + 2, null, 'n1:80', 'client:1', '200'],
+  ]);
+  const end = { time: 10e9, what: 'waits', node: 'n1', waits: [], loans: [] };
+  explainer.addEvent(end.time, end);
+  expect(explainer.describeStall?.()).toBeNull();
 });

@@ -23,9 +23,10 @@ it.each([30, 50, 1000])('decodes HTTP messages in chunks of %i bytes', (size) =>
 
 it('shows a chunked body on one line, without its framing', () => {
   const summaries: string[] = [];
-  const response = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nk1\nk\r\n2\r\n2\n\r\n0\r\n\r\n';
+  const response =
+    'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n8\r\n17\r\n18\r\n\r\n9\r\ntoken=abc\r\n0\r\n\r\n';
   new TrafficDecoder((text) => summaries.push(text)).push(Buffer.from(response));
-  expect(summaries).toEqual(['200 k1 k2']);
+  expect(summaries).toEqual(['200 17 18 token=[redacted]']);
 });
 
 it('decodes several messages in one chunk, even after a large body', () => {

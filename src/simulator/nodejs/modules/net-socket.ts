@@ -303,6 +303,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   destroySoon(): void {
+    this.#host.simProcess.callSites?.remember(this);
     if (this.writable) {
       this.end();
     }
@@ -493,7 +494,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (!machine.trace || this.#handle === null) {
       return;
     }
-    callSites?.remember(this);
+    // After `end`, a stream destroys itself, and the stack has none of the program's code.
+    if (!this.writableEnded) {
+      callSites?.remember(this);
+    }
     const { host, port } = this.#handle.local;
     const line: TracedClose = { time: machine.trace.nowNs(), what: 'closed', from: `${host}:${port}` };
     machine.trace.append(`${JSON.stringify(line)}\n`);
