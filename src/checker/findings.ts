@@ -194,10 +194,10 @@ function collectProofs(kinds: readonly string[], { listed, all, overview }: Evid
   const proofs = listed
     .filter(({ kind }) => kinds.includes(kind))
     .map(({ kind, operations }) => {
-      // If no read shows a loss, as in a queue, only the end of the history proves it.
+      // Only the end of the history proves a hang, or a loss that no read shows, as in a queue.
       const lastIndex = operations.at(-1);
       const isUnreadLoss = kind === 'lost' && lastIndex !== undefined && all.marks(kind).includes(lastIndex);
-      return isUnreadLoss ? [...operations, overview.times.length - 1] : operations;
+      return isUnreadLoss || kind === 'hang' ? [...operations, overview.times.length - 1] : operations;
     });
   // The proof of a stale read ends with its mark, which the unlisted ones have too.
   const staleReads = kinds.includes('stale-read') ? all.marks('stale-read') : [];

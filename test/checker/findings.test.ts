@@ -125,6 +125,7 @@ describe('findings', () => {
   it.each([
     ['stale', [1, 13], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
     ['lost', [0, 1], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
+    ['hang', [0], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
     ['no-recovery', [13], '; the last one before: F2 (pause)'],
     ['duplicated', [0, 1], ''],
   ])('of kind %s name the faults near them if none was active', (kind, operations, expected) => {

@@ -104,6 +104,24 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   return { request: last, clause: `, gets ${answer}, and does not send it again` };
 }
 
+/** Finds a request that succeeded although the database had not confirmed its handler's commit. */
+export function findUnconfirmedCommit(
+  statements: readonly Transmission[],
+  succeeded: readonly Transmission[],
+): Cause | null {
+  for (const request of succeeded) {
+    const response = request.response!;
+    const commit = statements.findLast(({ parent, message }) => parent === request && /^commit\b/i.test(message.text));
+    if (commit === undefined || (isAnsweredBefore(commit, response) && !noEffect.test(commit.response!.message.text))) {
+      continue;
+    }
+    const outcome = isAnsweredBefore(commit, response) ? commit.response!.message.text : 'no response';
+    const text = `${request.receiver} acknowledges ${request.message.text}, although its COMMIT got ${outcome}`;
+    return { node: request.receiver, timeNs: response.sentNs, text };
+  }
+  return null;
+}
+
 export function mayHaveChangedData({ arrivedNs, response }: Transmission): boolean {
   return arrivedNs !== null && !noEffect.test(response?.message.text ?? '');
 }

@@ -18,7 +18,14 @@ import { describeShutdown, type TracedShutdown } from './shutdown-cause.ts';
 import { StallExplainer, type TracedWaits } from './stall-explainer.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { maxSummaryChars, type TracedClose, type TracedMessage } from './traffic.ts';
-import { type Cause, findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
+import {
+  type Cause,
+  findDuplicateCause,
+  findLossCause,
+  findUnconfirmedCommit,
+  isWrite,
+  type Transmission,
+} from './traffic-cause.ts';
 
 /**
  * Shows the messages that simulated programs exchanged before an anomaly, and what they did to
@@ -193,16 +200,20 @@ class TrafficExplainer implements TraceExplainer {
       const text = this.#shutdown && describeShutdown(anomaly.kind, this.#shutdown);
       return text === null ? null : { node: this.#shutdown!.node, timeNs: untilNs, text };
     }
-    const race = stall === undefined ? this.#findRace() : null;
-    return race ?? (missingDataKinds.includes(anomaly.kind) ? this.#findLostSubscription() : null);
+    const inStatements = stall === undefined ? this.#findCauseInStatements() : null;
+    return inStatements ?? (missingDataKinds.includes(anomaly.kind) ? this.#findLostSubscription() : null);
   }
 
-  #findRace(): Cause | null {
+  #findCauseInStatements(): Cause | null {
+    const { anomaly, operations } = this.#focus;
     const cited = this.#clientRequests.filter((request) =>
-      this.#focus.operations.some(
-        (pair) => pair.invocation.node === request.receiver && succeededDuring(pair, request),
-      ),
+      operations.some((pair) => pair.invocation.node === request.receiver && succeededDuring(pair, request)),
     );
+    const lostWrites = anomaly.kind === 'lost' ? cited.filter(({ isRelevant }) => isRelevant) : [];
+    const unconfirmed = findUnconfirmedCommit(this.#statements, lostWrites);
+    if (unconfirmed !== null) {
+      return unconfirmed;
+    }
     const race = findRace(this.#statements, cited);
     return race && { node: race.request.receiver, timeNs: race.request.sentNs, text: race.text };
   }

@@ -195,3 +195,16 @@ it('does not say that a handler fails if it responded with success', () => {
   explainer.addEvent(end.time, end);
   expect(explainer.describeStall?.()).toBeNull();
 });
+
+it.each([
+  [null, ['n1 acknowledges POST /add 17, although its COMMIT got no response']],
+  [8, []],
+])('blames a loss on an acknowledged commit whose response arrives at %s', (arrivedNs, expected) => {
+  const { causes } = explain('lost', [
+    [1, 2, 'client:1', 'n1:80', 'POST /add 17'],
+    [5, 6, 'n1:1', 'db:5', 'COMMIT', 'client:1'],
+    [7, arrivedNs, 'db:5', 'n1:1', 'OK COMMIT'],
+    [9, null, 'n1:80', 'client:1', '201'],
+  ]);
+  expect(causes).toEqual(expected);
+});
