@@ -4,6 +4,10 @@
  *
  *   npm install --prefix examples/services/strapi/app --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/services/strapi/system.ts --backend sim --rate 10
+ *
+ * A swarm (`--seeds 13 --seed 1`) finds lost writes: Strapi responds with 201 if its connection
+ * breaks at COMMIT, because Knex resolves `commit()` anyway (knex/knex#3847). That also happens on
+ * real Node.js.
  */
 import { defineSystem, postgres } from 'raft-chaos';
 

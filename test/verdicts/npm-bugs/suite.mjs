@@ -59,10 +59,18 @@ export const bugs = [
     report: 'sequelize#14902',
     kinds: ['duplicated'],
     control: 'fixed',
-    secondBug: "a connection's second error is not handled (sequelize-crash.js)",
+    secondBug:
+      "a connection's second error is not handled (sequelize-crash.js), and ioredis hangs (ioredis-reconnect.js)",
     correct: 'guarded',
   },
-  { name: 'ioredis', report: 'ioredis#800', kinds: ['lost', 'unexpected', 'stale', 'vanished'], control: 'fixed' },
+  {
+    name: 'ioredis',
+    report: 'ioredis#800',
+    kinds: ['lost', 'unexpected', 'stale', 'vanished'],
+    control: 'fixed',
+    secondBug: 'commands never settle if the reconnect fails too (ioredis-reconnect.js)',
+    correct: '620',
+  },
   { name: 'ioredis-hang', report: 'ioredis#2193', kinds: ['hang'], control: 'fixed' },
   { name: 'kysely', report: 'kysely#1990', kinds: ['no-recovery'], control: 'fixed' },
   {

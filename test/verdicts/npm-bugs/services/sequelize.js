@@ -13,7 +13,9 @@ class Client extends pg.Client {
 }
 const dialectModule = process.env.LIB === 'guarded' ? { ...pg, Client } : undefined;
 const db = new Sequelize('postgres://postgres@db/postgres', { logging: false, dialectModule });
-const mails = new Redis({ host: 'cache', autoResendUnfulfilledCommands: false }).on('error', () => {});
+// Without a timeout, a command that is not sent again never settles (ioredis#2193).
+const commandTimeout = process.env.LIB === 'guarded' ? 5000 : undefined;
+const mails = new Redis({ host: 'cache', autoResendUnfulfilledCommands: false, commandTimeout }).on('error', () => {});
 async function request({ key }) {
   for (;;) {
     try {
