@@ -33,6 +33,7 @@ it.each([
 
 it.each([
   ['bad-early-exit', /cause: n1 exits before it has answered all requests, at \S*deployed.js:34 /],
+  ['bad-cut-off', /cause: n1 destroys a connection .* at \S*deployed.js:37 /],
   ['bad-no-exit', /cause: n1 is kept alive by 1 timer from \S*deployed.js:27 /],
 ])('names the line that spoils the shutdown of %s', (style, cause) =>
   withDirectory(async (directory) => {

@@ -303,8 +303,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   destroySoon(): void {
-    this.#host.simProcess.callSites?.remember(this);
     if (this.writable) {
+      this.#host.simProcess.callSites?.remember(this);
       this.end();
     }
     if (this.writableFinished) {

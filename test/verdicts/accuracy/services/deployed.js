@@ -33,5 +33,8 @@ if (style !== 'ok-abrupt') {
     if (style === 'bad-early-exit') {
       process.exit(0);
     }
+    if (style === 'bad-cut-off') {
+      server.closeAllConnections();
+    }
   });
 }
