@@ -113,7 +113,7 @@ function swarmNotes(swarm: SwarmResult): Note[] {
     notes.push(['scenarios', scenarios.join(', ')]);
   }
   if (swarm.skippedScenarios.length > 0) {
-    notes.push(['not tested', `${formatList(swarm.skippedScenarios)}; omit --rate and --time-limit`]);
+    notes.push(['not tested', `${formatList(swarm.skippedScenarios)}, because --rate or --time-limit is set`]);
   }
   notes.push(['operations', describeOutcomes(swarm.outcomes)], ...errorNotes(swarm.errors));
 
