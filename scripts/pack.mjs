@@ -1,5 +1,6 @@
 // Packs the tarballs of all packages into packages/: `npm run packages`. For another folder:
-// `node scripts/pack.mjs FOLDER`.
+// `node scripts/pack.mjs FOLDER`. `npm run pack:light` leaves out the harness, whose Redis takes a
+// C compiler to build.
 //
 // There is one tree of sources. A part, such as `raft-chaos/raft`, is also a light package of its
 // own, `@raft-chaos/raft`. That has the files which the part's entry in package.json reaches, and
@@ -10,15 +11,19 @@ import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const parts = ['raft', 'checker'];
 
-const target = resolve(process.argv[2] ?? join(root, 'packages'));
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { light: { type: 'boolean' } } });
+const target = resolve(positionals[0] ?? join(root, 'packages'));
 mkdirSync(target, { recursive: true });
-pack(root);
+if (!values.light) {
+  pack(root);
+}
 for (const part of parts) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-package-'));
   try {
