@@ -1,0 +1,46 @@
+import { describe, expect, it } from 'vitest';
+import { captured, pageAt } from '../support/pages.ts';
+
+const page = pageAt('docs/raft/learn.md');
+
+/** The links whose text is a name in the code, such as a function, and whose target is its file. */
+function sourceLinksIn(text: string): { name: string; file: string }[] {
+  const links = text.matchAll(/\[`(\w+)`\]\(\.\.\/\.\.\/(src\/[\w/-]+\.ts)\)/g);
+  return [...links].map(([, name = '', file = '']) => ({ name, file }));
+}
+
+/** Each block of code, with the last link of the paragraph before it. */
+const quotes = [...page.matchAll(/((?:^.+\n)+)\n```ts\n([^`]*)```/gm)].map(([, paragraph = '', code = '']) => {
+  const { name = '', file = '' } = sourceLinksIn(paragraph).at(-1) ?? {};
+  return { name, file, code };
+});
+
+const withoutIndentation = (code: string): string => code.replaceAll(/^ +/gm, '');
+
+describe('docs/raft/learn.md', () => {
+  it('links each name to the file that declares it', () => {
+    const links = sourceLinksIn(page);
+    const missing = links.filter(
+      ({ name, file }) => !new RegExp(`^(export )?(function|const|interface) ${name}\\b`, 'm').test(pageAt(file)),
+    );
+    expect(links).not.toHaveLength(0);
+    expect(missing).toEqual([]);
+  });
+
+  it('names a function before every block of code', () => {
+    expect(quotes).not.toHaveLength(0);
+    expect(quotes.filter(({ name }) => name !== '')).toHaveLength(captured(page, /^```(ts)$/gm).length);
+  });
+
+  it.each(quotes)('quotes whole lines of $name in $file', ({ name, file, code }) => {
+    const [body = ''] = captured(pageAt(file), new RegExp(`^(?:export )?function ${name}\\((.*?)^}$`, 'gms'));
+    expect(withoutIndentation(body)).toContain(`\n${withoutIndentation(code)}`);
+  });
+
+  it('names only mutants that exist', () => {
+    const known = captured(pageAt('scripts/mutants/planted.mjs'), /^ {4}name: '([\w-]+)'/gm);
+    const named = captured(page, /(?:^|`|The )mutant `?([a-z]+-[a-z-]+)/gm);
+    expect(named).not.toHaveLength(0);
+    expect(named.filter((name) => !known.includes(name))).toEqual([]);
+  });
+});
