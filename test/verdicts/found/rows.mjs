@@ -491,6 +491,7 @@ export const rows = [
   },
   {
     name: 'safe-redis-leader',
+    draft: 'npm.md#safe-redis-leader',
     system: 'safe-redis-leader 0.0.6',
     anomaly: 'A leader that is partitioned from Redis keeps leading alongside its successor.',
     kinds: ['two-leaders'],
@@ -502,6 +503,7 @@ export const rows = [
   },
   {
     name: 'liferaft',
+    draft: 'npm.md#markwyldeliferaft',
     system: '@markwylde/liferaft 1.4.0',
     anomaly: 'After a partition, a node commits its own entry in place of an acknowledged one.',
     kinds: lost,
@@ -514,6 +516,7 @@ export const rows = [
   {
     ...resets('cut-responses', 'hub'),
     name: 'socketio',
+    draft: 'npm.md#socketio-client',
     system: 'socket.io-client 4.8.4',
     anomaly:
       'With connection state recovery, missed events arrive twice if the new connection breaks before its CONNECT packet.',
@@ -526,6 +529,7 @@ export const rows = [
   {
     ...resets('drop-responses', 'db'),
     name: 'graphile-worker',
+    draft: 'npm.md#graphile-worker',
     system: 'graphile-worker 0.18.0',
     anomaly: 'A connection reset while a job is completed is an unhandled rejection, which ends the process.',
     kinds: ['node-crash'],
@@ -564,6 +568,7 @@ export const rows = [
   },
   {
     name: 'dbos',
+    draft: 'npm.md#dbos-incdbos-sdk',
     system: '@dbos-inc/dbos-sdk 5.3.0',
     anomaly: 'Nodes that launch together on an empty database race in their migrations, and a launch fails.',
     kinds: ['node-crash'],

@@ -5,7 +5,7 @@ import { serve, untilItWorks } from './serve.js';
 const connectionString = 'postgres://postgres@db/postgres';
 const pool = new pg.Pool({ connectionString }).on('error', () => {});
 const work = async ({ key }) => void (await pool.query('INSERT INTO done VALUES ($1) ON CONFLICT DO NOTHING', [key]));
-// Batches of completions are awaited, and retried.
+// Batches of completions are awaited, so a failed one does not end the process.
 const worker = process.env.LIB === 'batched' ? { completeJobBatchDelay: 0, failJobBatchDelay: 0 } : {};
 const start = () => untilItWorks(() => run({ connectionString, concurrency: 2, taskList: { work }, preset: { worker } }));
 let runner = await start();
