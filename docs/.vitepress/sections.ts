@@ -18,6 +18,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'guides/recipes.md': 'Recipes',
     'guides/api.md': 'Run tests from code',
     'guides/simulator-library.md': 'The simulator as a library',
+    'guides/troubleshooting.md': 'Troubleshooting',
   },
   Concepts: {
     'concepts/verdicts.md': 'Verdicts',
@@ -35,6 +36,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'reference/raft-traces.md': 'Raft traces',
   },
   'Raft library': {
+    'raft/learn.md': 'Learn Raft by breaking it',
     'raft/library.md': 'Using the library',
     'raft/core.md': 'The pure core',
     'raft/model-checker.md': 'Model checker',
@@ -44,6 +46,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'found.md': 'Bugs of real systems',
     'found/kafka.md': 'Report: Kafka',
     'found/nats.md': 'Reports: NATS',
+    'found/npm.md': 'Reports: npm packages',
     'found/pysyncobj.md': 'Report: PySyncObj',
     'found/raft-lite.md': 'Report: raft-lite',
     'mistakes.md': 'Planted mistakes',
