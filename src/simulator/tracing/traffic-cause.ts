@@ -122,8 +122,11 @@ export function findUnconfirmedCommit(
   return null;
 }
 
-export function mayHaveChangedData({ arrivedNs, response }: Transmission): boolean {
-  return arrivedNs !== null && !noEffect.test(response?.message.text ?? '');
+export function mayHaveChangedData({ message, arrivedNs, response }: Transmission): boolean {
+  const answer = response?.message.text ?? '';
+  // These commands return the new value, and not how much they have changed.
+  const isCounted = /^[hz]?(in|de)cr/i.test(message.text) && answer.startsWith('OK');
+  return arrivedNs !== null && (isCounted || !noEffect.test(answer));
 }
 
 const idOrTimestamp = /[\da-f][\da-fTZ:.-]{11,}/g;

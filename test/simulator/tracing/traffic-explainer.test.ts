@@ -208,3 +208,17 @@ it.each([
   ]);
   expect(causes).toEqual(expected);
 });
+
+it('names a race with a decrement that reaches zero', () => {
+  const { causes } = explain('oversold', [
+    [1, 2, 'client:1', 'n1:80', 'POST /take'],
+    [3, 4, 'client:2', 'n1:80', 'POST /take'],
+    [10, 11, 'n1:1', 'db:5', 'GET left:17', 'client:1'],
+    [12, 13, 'db:5', 'n1:1', 'OK 1'],
+    [20, 21, 'n1:1', 'db:5', 'DECR left:17', 'client:2'],
+    [22, 23, 'db:5', 'n1:1', 'OK 0'],
+    [30, 31, 'n1:1', 'db:5', 'DECR left:17', 'client:1'],
+    [32, 33, 'db:5', 'n1:1', 'OK -1'],
+  ]);
+  expect(causes).toEqual([expect.stringContaining('B: DECR left:17 → OK 0')]);
+});
