@@ -8,6 +8,7 @@ import { type Episode, findEpisodes, formatWait, shapeOf } from '../checker/epis
 import { faultKindOf } from '../checker/health/actions.ts';
 import { missedTargets } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex } from '../checker/health/final-restart.ts';
+import { checkedTraces } from '../checker/protocol.ts';
 import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
@@ -93,12 +94,14 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
   ['guards', null],
 ]);
 
-function checkLines({ results, operations }: RunData): CheckLine[] {
+function checkLines({ test, results, operations }: RunData): CheckLine[] {
+  // `status` shows too little to speak of Raft's invariants, so that check says itself what it saw.
+  const seesOnlyStatus = !test.options.watched && checkedTraces(operations) === undefined;
   const lines: CheckLine[] = [];
   const passed: string[] = [];
   for (const [name, check] of Object.entries(results.checkers)) {
     const outcome = checkOutcome(check);
-    const word = healthChecks.get(name);
+    const word = name === 'protocol' && seesOnlyStatus ? undefined : healthChecks.get(name);
     // The line on what was not tested says so.
     if (outcome === 'untested' && name === 'progress') {
       continue;

@@ -101,7 +101,7 @@ const staleRead: ProtocolBug = {
 const forgottenVote: ProtocolBug = {
   target: 'protocol',
   name: 'forgotten-vote',
-  summary: 'a node does not persist its vote, so a term may have two leaders',
+  summary: 'a node forgets its vote at once, so a term may have two leaders',
   workload: 'broadcast',
   // Two nodes must become candidates almost simultaneously, so use a narrow election timeout range.
   nemeses: ['kill:target=leader:every=3:for=1'],
