@@ -3,13 +3,13 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { plural } from '../../base/format.ts';
 import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ServerLog } from '../../system/server-log.ts';
 import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { CallSites } from './call-sites.ts';
-import { getTransport } from './socket-transport.ts';
 
 /** A few turns of the event loop: Express logs in an immediate. */
 const pairingWindowNs = 30_000;
@@ -24,7 +24,7 @@ export class ServerRecorder {
   readonly #handles: ReadonlySet<object>;
   readonly #accepted = new WeakMap<object, { readonly acceptedNs: number; readonly request: string }>();
   /** The connection of each request in the log. */
-  readonly #sockets = new WeakMap<object, Socket>();
+  readonly #sockets = new WeakMap<object, Duplex>();
   /** The stack traces without a response yet, and the indices of the responses without a trace. */
   #traces: { readonly time: number; readonly text: string }[] = [];
   #responses: number[] = [];
@@ -36,11 +36,12 @@ export class ServerRecorder {
     this.#handles = handles;
   }
 
-  onRequest({ method, url, socket }: IncomingMessage, response: ServerResponse): void {
+  /** `transport` is the simulated socket, which with TLS is not that of the request. */
+  onRequest({ method, url, socket }: IncomingMessage, response: ServerResponse, transport: Duplex): void {
     const log = this.#log;
     const accepted = { acceptedNs: log.nowNs(), request: `${method} ${url}` };
     this.#accepted.set(response, accepted);
-    this.#sockets.set(accepted, socket);
+    this.#sockets.set(accepted, transport);
     log.unanswered.add(accepted);
     log.describeHandles ??= describeHandles.bind(null, this.#handles, null);
     // Unlike `finish`, this event precedes an exit that follows `end()` at once.
@@ -90,7 +91,7 @@ export class ServerRecorder {
     const socket = last && this.#sockets.get(last);
     return {
       handles: describeHandles(this.#handles, callSites),
-      destroyedAt: socket?.destroyed ? callSites.recall(getTransport(socket) ?? socket) : undefined,
+      destroyedAt: socket?.destroyed ? callSites.recall(socket) : undefined,
       exitedAt: socket?.writable ? exitedAt : undefined,
     };
   }

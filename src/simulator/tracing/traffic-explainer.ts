@@ -4,7 +4,7 @@
 // with its response, into a `Transmission`. A message is relevant if it mentions the subject of the
 // anomaly: its element, or else the keys of its operations. At the end, traffic-cause.ts and
 // races.ts look for the request to blame, and stall-explainer.ts for the reason of a stall.
-// subscriptions.ts finds a lost subscription, and shutdown-cause.ts the line that spoiled a shutdown.
+// subscriptions.ts finds a lost subscription, and shutdown-cause.ts explains a failed shutdown.
 
 import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';

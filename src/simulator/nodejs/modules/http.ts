@@ -141,7 +141,7 @@ export function createHttpServerClass(
     #trackRequest(connection: TrackedConnection, request: IncomingMessage, response: http.ServerResponse): void {
       connection.request = request;
       connection.isResponding = true;
-      simProcess.servers?.onRequest(request, response);
+      simProcess.servers?.onRequest(request, response, getTransport(request.socket) ?? request.socket);
       response.once('close', () => {
         connection.isResponding = false;
         if (!this.listening) {
