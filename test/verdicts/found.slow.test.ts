@@ -16,5 +16,5 @@ it.runIf(chromium)('measures a simulated row, and does not repeat finished runs'
   expect(resumed).toMatchObject({ status: 0, stderr: '' });
   expect(resumed.stdout.match(/^lowdb\/bug, .* 0 s\)/gm)).toHaveLength(3);
   const page = readFileSync(join(folder, 'found.md'), 'utf8');
-  expect(page).toMatch(/\| [1-3] of 3, \d+ s \| 2 of 2 valid \(10 simulations each\) \| yes \|/);
+  expect(page).toMatch(/\| [1-3] of 3, \d+ s \| 2 of 2 valid \(10 simulations each\); safe \| yes \|/);
 });

@@ -62,6 +62,14 @@ it('does not credit a default run whose control is unknown', () => {
   expect(page).toContain('| no |');
 });
 
+it.each([
+  [true, '; safe |'],
+  ['unknown', '; unknown in a default run |'],
+  [false, '; **not safe** |'],
+])('calls a control safe only if its default runs are valid: %s', (valid, cell) => {
+  expect(runWithEdit('defaultControl', { valid }).page).toContain(cell);
+});
+
 it('does not show the runs of another command', () => {
   expect(runWithEdit('bug', { command: 'raft-chaos run' }).page).not.toContain('lowdb');
 });

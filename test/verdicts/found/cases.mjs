@@ -39,7 +39,7 @@ export function casesOf(row) {
         name: `${row.name}/defaultControl/${seed}`,
         is: 'correct',
         seeds: [seed],
-        accepts: { unknown: 'a scenario may leave a slow control too few operations to check' },
+        accepts: { unknown: 'a scenario may leave a slow control too few operations to check', invalid: row.unsafe },
       }),
     ]),
   ];

@@ -56,7 +56,7 @@ ${found.length} anomalies of ${systems.size} systems, each found by one command.
 [The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run verdicts -- found\` writes this page from [its runs](../test/verdicts/found/results).
 
 - **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
-- **control**: the same command with a corrected version or a safe setting. A few valid runs do not prove it correct.
+- **control**: the same command with a version or a setting that lacks this anomaly. It is called **safe** only if it is also valid in all five default runs, which inject other faults. A few valid runs do not prove it correct.
 - **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control is valid. The scenarios were tuned on most rows, but not on those marked "kept apart" (found: ${apart.filter((row) => byDefault.includes(row)).length} of ${apart.length}). Several modules shorten failure detection to seconds, so that short faults have an effect.
 
 ${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
@@ -83,7 +83,7 @@ function blocksOf({ title, text, standings, closing = [] }, all) {
     '| system | anomaly, with its picture | report | found | control | default runs |',
     `|${' --- |'.repeat(6)}`,
   ];
-  const notes = new Set(rows.flatMap(({ discovery }) => discovery ?? []));
+  const notes = new Set(rows.flatMap(({ discovery, unsafe }) => [discovery ?? [], unsafe ?? []].flat()));
   return [`## ${title}`, text, [...head, ...rows.map(lineOf)].join('\n'), ...notes, ...closing];
 }
 
@@ -103,7 +103,7 @@ function lineOf(row) {
     finds.length === 0 ? row.anomaly : `[${row.anomaly}](found/${row.name}.webp)`,
     reportCell(row),
     `${finds.length} of ${row.bug.length}${finds.length === 0 ? '' : `, ${median(finds.map(({ seconds }) => seconds))} s`}`,
-    controlCell(row),
+    `${controlCell(row)}${safetyOf(row)}`,
     `${defaultCell(row)}${row.isKeptApart ? ' (kept apart)' : ''}`,
   ];
   return `| ${cells.join(' | ')} |`;
@@ -126,6 +126,18 @@ function controlCell({ control, simulations }) {
     ...(count(false) === 0 ? [] : [`**${count(false)} invalid**`]),
     ...(count('unknown') === 0 ? [] : [`**${count('unknown')} unknown**`]),
   ].join(', ');
+}
+
+/** Says nothing of a control that has not failed, but lacks some of its default runs. */
+function safetyOf(row) {
+  const count = (verdict) => row.defaultControl.filter(({ valid }) => valid === verdict).length;
+  if (count(false) > 0) {
+    return '; **not safe**';
+  }
+  if (count('unknown') > 0) {
+    return '; unknown in a default run';
+  }
+  return count(true) === defaultSeeds(row).length ? '; safe' : '';
 }
 
 function defaultCell(row) {

@@ -11,6 +11,7 @@
 //   module, workload, nodes, options
 //                what default runs get too; they get the workload without its options
 //   correction   the options by which the control differs
+//   unsafe       a paragraph on why the control fails some default runs, if it does
 //   settings     the faults and the load, which default runs do not get
 //   scenario     the seed of the default run that is tried first, 1 to 5; without settings, that
 //                run is the row's command

@@ -32,12 +32,13 @@ export class FoundSuite {
     if (stored !== undefined) {
       return stored;
     }
-    if (!isNeeded(testCase, seed, measured)) {
+    // Default runs go on only until one has found the bug.
+    if (part === 'default' && findingDefault(row, measured) !== undefined) {
       return null;
     }
 
-    // A row without settings has the same run in two parts.
-    const twin = Object.values(measured).flat().find(isSameRun);
+    // A row without settings has the same run in two parts, and rows may share their control.
+    const twin = rows.flatMap((other) => Object.values(this.#load(other)).flat()).find(isSameRun);
     const { folder, ...run } = twin ?? measure(testCase, seed, runsDir);
 
     const isFirstFind = part === 'bug' && isFind(row, run) && !measured.bug.some((other) => isFind(row, other));
@@ -74,17 +75,6 @@ export class FoundSuite {
 }
 
 export default new FoundSuite({ resultsFolder: join(import.meta.dirname, 'results'), docsFolder: join(root, 'docs') });
-
-/** Default runs go on until one has found the bug, and only a find needs its control. */
-function isNeeded({ row, part }, seed, measured) {
-  if (part === 'default') {
-    return findingDefault(row, measured) === undefined;
-  }
-  if (part === 'defaultControl') {
-    return measured.default.some((run) => run.seed === seed && isFind(row, run));
-  }
-  return true;
-}
 
 /** Runs a case, and adds the figures that the page shows. */
 function measure(testCase, seed, runsDir) {
