@@ -29,7 +29,6 @@ function textOf(state: LogState): string {
 /** A log in which `append` adds one value and `read` returns all values in order. */
 export const log: SequentialModel<LogState, LogAction> = {
   name: 'log',
-  aliases: ['append-only-log'],
   summary: 'an append-only log per key: append, read (the whole list); initially empty',
   functions: ['append', 'read'],
   semantics: { nilRead: 'absent' },
