@@ -87,7 +87,6 @@ describe('a configuration', () => {
     ['with a list of params', { params: [300, 600] }, 'params is [300, 600]'],
     ['with a misspelled key', { statemachine: machine }, 'unknown key "statemachine"'],
     ['with an unknown key', { retries: 5 }, 'unknown key "retries"'],
-    ['that asks for a worker thread', { thread: true }, 'unknown key "thread"'],
     [
       'with a misspelled timeout',
       { params: { electionTimeoutMS: [300, 600] } },

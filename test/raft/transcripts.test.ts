@@ -1,22 +1,12 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { play } from './transcripts/transcript.ts';
 
-const folder = new URL('./transcripts/', import.meta.url);
+const folder = join(import.meta.dirname, 'transcripts');
 
-/**
- * `RAFT_CHAOS_REWRITE=1` writes what happens into the transcripts: read the difference before it is
- * kept.
- */
-const rewrites = process.env['RAFT_CHAOS_REWRITE'] === '1';
-
-it.each(readdirSync(folder).filter((name) => name.endsWith('.txt')))('%s', (name) => {
-  const file = new URL(name, folder);
-  const reported = readFileSync(file, 'utf8');
-  const happened = play(reported);
-  if (rewrites) {
-    writeFileSync(file, happened);
-  } else {
-    expect(happened).toBe(reported);
-  }
+// A transcript is its own snapshot. After `vitest -u`, read the difference before you keep it.
+it.each(readdirSync(folder).filter((name) => name.endsWith('.txt')))('%s', async (name) => {
+  const file = join(folder, name);
+  await expect(play(readFileSync(file, 'utf8'))).toMatchFileSnapshot(file);
 });
