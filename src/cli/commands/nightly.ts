@@ -34,11 +34,11 @@ import { printNightly } from '../print-results.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
-Without tests in the configuration, this runs every workload of the system under the default faults, and each fault on its own.
-A system that can be simulated also runs in swarms. --json prints nightly.json.
+Without tests in the configuration, this goes through the system's workloads and scenarios, on each backend that can run it.
+--json prints nightly.json.
 
-Exit status: 0 all runs were valid, 1 a run was invalid, 2 a test had no verdict or the nightly run was stopped, 254 bad usage,
-255 the harness failed.`;
+Exit status: 0 all runs were valid, 1 a run was invalid, 2 a test could not run or had no verdict, or the nightly run was stopped,
+254 bad usage, 255 the harness failed.`;
 
 const toJson = ({ record }: NightlyResult) => record;
 
