@@ -4,12 +4,12 @@
 // only on the operations from its start on, so a run can tell it from the tail of its history.
 
 import { binarySearch } from '../base/binary-search.ts';
-import { formatDuration, formatElapsed } from '../base/format.ts';
+import { formatDuration, formatElapsed, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { describeOutcomes } from './figures.ts';
-import { describeEffect, extractFaults } from './health/faults.ts';
+import { describeEffect, diskLossesOf, extractFaults } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import { isUnsent } from './health/unsent.ts';
 import { isLocal, isNormalResult } from './overview.ts';
@@ -213,12 +213,20 @@ function describeOutcome(
   const isUnchanged = typeof first.leader === 'string' && during.every(({ value }) => value.kind !== 'elected');
   const parts = [
     describeAction(first) ?? (!first.effective && describeEffect(first)),
+    ...describeLostWrites(first),
     first.effective && !first.action && isUnchanged && 'no new leader',
     ...reactions,
     stallNs >= minToldStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
     reactions.length === 0 && stallNs < minToldStallNs && describeOutcomes(counts),
   ];
   return parts.filter((part) => part !== false).join('; ');
+}
+
+function describeLostWrites(fault: FaultRecord): string[] {
+  const losses = diskLossesOf(fault);
+  const total = losses.reduce((sum, { writes }) => sum + writes, 0);
+  const nodes = formatList(losses.map(({ node }) => node));
+  return total === 0 ? [] : [`${nodes} lost or tore ${plural(total, 'unsynced write')} so far`];
 }
 
 const maxPointChars = 50;

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { findEpisodes } from '../../src/checker/episodes.ts';
+import { describeDiskLoss } from '../../src/checker/health/faults.ts';
 import { EpisodeFeed } from '../../src/controller/episode-feed.ts';
 import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
 import { eventsOf } from '../../src/history/events.ts';
@@ -46,6 +47,17 @@ it('tells overlapping faults, hard cases, and faults of systems without a leader
     ['kill db', 'nothing succeeded for 2.0 s', null],
     ['kill the leader n1', 'no effect seen; 2 ok, 0 failed, 0 unknown', null],
   ]);
+});
+
+it('tells the writes that a power cut has lost', () => {
+  const value = { fault: 'cut', description: 'n1 n2', hit: ['n1', 'n2'], effective: true };
+  const evidence = [
+    describeDiskLoss('n1', { lostWrites: 11, tornWrites: 1 }),
+    describeDiskLoss('n2', { lostWrites: 0, tornWrites: 0 }),
+  ];
+  const cut = [...span(1, 1, 'start-power', value), ...span(2, 2, 'stop-power', { ...value, evidence })];
+  const [episode] = findEpisodes(cut.map((operation, index) => ({ ...operation, index })));
+  expect(episode?.outcome).toMatch(/^n1 lost or tore 12 unsynced writes so far;/);
 });
 
 it('tells the same while the history grows, each episode once', () => {

@@ -1,3 +1,4 @@
+import type { DiskCounters } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
@@ -64,6 +65,20 @@ export function describeEffect({ effective, endTime }: FaultRecord): string {
  */
 export function mayHaveEffect({ effective, endTime }: FaultRecord): boolean {
   return effective || endTime === undefined;
+}
+
+/** The evidence of a power cut. The counts include the node's earlier cuts. */
+export function describeDiskLoss(node: string, counters: Pick<DiskCounters, 'lostWrites' | 'tornWrites'>): string {
+  return `${node}: disk lost ${counters.lostWrites} unsynced writes and tore ${counters.tornWrites} so far`;
+}
+
+/** Reads `describeDiskLoss` back: the nodes that have lost or torn writes, and how many. */
+export function diskLossesOf({ evidence }: FaultRecord): { readonly node: string; readonly writes: number }[] {
+  return evidence.flatMap((sentence) => {
+    const [, node = '', lost, torn] = /^(\S+): disk lost (\d+) unsynced writes and tore (\d+)/.exec(sentence) ?? [];
+    const writes = Number(lost) + Number(torn);
+    return writes > 0 ? [{ node, writes }] : [];
+  });
 }
 
 function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {

@@ -1,5 +1,6 @@
 import { present } from '../../base/assert.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
+import { describeDiskLoss } from '../../checker/health/faults.ts';
 import { abbreviate } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
@@ -92,10 +93,10 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
   };
 
   const describeLoss = async (node: string): Promise<string> => {
-    const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
+    const counters = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
     const paths = abbreviate(spared.get(node) ?? [], 3, String).join(', ');
     const note = paths === '' ? '' : `; spared, unless files=all: ${paths}`;
-    return `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
+    return describeDiskLoss(node, counters) + note;
   };
 
   const describeCrashPoint = async (): Promise<readonly string[]> => {
