@@ -104,10 +104,15 @@ function printEpisodes(terminal: Terminal, episodes: PhaseEvent['episodes']): vo
 }
 
 /** Such as `running 12 of 30 s: 950 ok, 3 failed, 1 unknown`, followed by the active fault. */
-function describeStatus(event: PhaseEvent): string {
-  const { phase, counts, fault, lastError } = event;
+export function describeStatus(event: PhaseEvent): string {
+  const { phase, counts, fault, lastError, waitingFor } = event;
   const elapsedS = Math.round(event.elapsedMs / 1000);
-  const time = phase === 'running' ? `${elapsedS} of ${event.timeLimitMs / 1000} s` : `${elapsedS} s`;
+  const limitS = event.timeLimitMs / 1000;
+  // The clock starts before the load, and a scenario may take longer than the limit.
+  const time = phase === 'running' && elapsedS <= limitS ? `${elapsedS} of ${limitS} s` : `${elapsedS} s`;
+  if (waitingFor !== '') {
+    return `${phase} ${time}: waiting for ${waitingFor}`;
+  }
   // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives
   // up.
   const outcomes = counts.ok > 0 ? describeOutcomes(counts) : lastError;
@@ -129,7 +134,7 @@ export function describeCounts({
   const verdicts = `${valid} valid, ${invalid} invalid, ${unknown} unknown${failures}`;
   const speed = Math.round(simulatedSeconds / Math.max(seconds, 0.001));
   const duration = `${simulatedSeconds} s simulated in ${Math.round(seconds)} s`;
-  return `${completed} of ${requested} runs: ${verdicts}; ${duration}, ${speed} times real time`;
+  return `${completed} of ${requested} runs: ${verdicts}; ${duration}${speed < 2 ? '' : `, ${speed} times real time`}`;
 }
 
 function describeBatch({ test, turn, valid, invalid, runs, inconclusive: [reason] }: BatchRecord): string {

@@ -26,6 +26,8 @@ export interface RunContext {
    */
   readonly interrupt: Interrupt;
   readonly onPhase: (phase: Phase) => void;
+  /** Says what the final reads and checks wait for, such as `n2 to catch up`. */
+  readonly onWait?: ((subject: string) => void) | undefined;
   /** Called once the cluster is up and history recording begins. */
   readonly onStart: (start: RunStart) => void;
   /** Called whenever a client asks the workload for its next operation. */

@@ -4,6 +4,9 @@ import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
 const retryDelayMs = 100;
 
+/** Is told which read has to be retried, and why. */
+type OnWait = (subject: string) => void;
+
 /**
  * Finishes the workload after all faults are healed. Calls `settle`, then resolves like `readAll`
  * of the final reads.
@@ -13,18 +16,25 @@ export async function finishWorkload(
   { nodes, clock }: { readonly nodes: readonly string[]; readonly clock: Clock },
   perform: Perform,
   deadline: Deadline,
+  onWait?: OnWait,
 ): Promise<boolean> {
   if (nodes.length === 0) {
     return false;
   }
   const isSettled = (await run.settle?.(perform, deadline, nodes)) !== false;
-  return (await readAll(run.finalReads?.(nodes) ?? [], clock, perform, deadline)) && isSettled;
+  return (await readAll(run.finalReads?.(nodes) ?? [], clock, perform, deadline, onWait)) && isSettled;
 }
 
 /**
  * Retries each read until it succeeds or the deadline passes. Resolves to whether all succeeded.
  */
-export async function readAll(reads: readonly FinalRead[], clock: Clock, perform: Perform, deadline: Deadline) {
+export async function readAll(
+  reads: readonly FinalRead[],
+  clock: Clock,
+  perform: Perform,
+  deadline: Deadline,
+  onWait?: OnWait,
+) {
   // Failed reads are retried only after all other reads have been attempted.
   let remaining = reads;
   while (remaining.length > 0) {
@@ -33,9 +43,10 @@ export async function readAll(reads: readonly FinalRead[], clock: Clock, perform
       if (deadline.isExpired()) {
         return false;
       }
-      const { type } = await perform(read.node, read.invocation);
+      const { type, error } = await perform(read.node, read.invocation);
       if (type !== 'ok') {
         failed.push(read);
+        onWait?.(`a read on ${read.node} to succeed${error === undefined ? '' : ` (${error.message})`}`);
       }
     }
     remaining = failed;

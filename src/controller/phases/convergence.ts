@@ -2,8 +2,10 @@
 // only be late, so the reads are repeated. The outcome tells the checker whether the wait was long
 // enough to call a missing value lost. The nodes' commit indexes are awaited by the same rule.
 
+import { plural } from '../../base/format.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import { checkSafely, splitByKey } from '../../checker/compose.ts';
+import { formatList } from '../../checker/verdict.ts';
 import { nodeStatus } from '../../cluster/status.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import { recordEvent } from '../../history/events.ts';
@@ -69,15 +71,17 @@ export function awaitConvergence(
 ): Promise<ConvergenceOutcome> {
   const { options, machine, perform } = run;
   const { clock } = run.cluster;
+  const { onWait } = run.context;
   // The `final` flag tells the checker that earlier reads may be stale.
   const read: Perform = isLinearizable(options) ? perform : (node, op) => perform(node, { ...op, final: true });
 
   let reads = workload.finalReads?.(nodes) ?? [];
-  return repeatWhileBehind(run, convergenceTimeoutMsOf(options), async () => {
+  const describeWait = (missing: number) => `${plural(missing, 'missing value')} to appear`;
+  return repeatWhileBehind(run, convergenceTimeoutMsOf(options), describeWait, async () => {
     const deadline = run.crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs));
     const isSettled = (await workload.settle?.(perform, deadline, nodes)) !== false;
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
-    const succeeded = await Promise.all(byNode.map((nodeReads) => readAll(nodeReads, clock, read, deadline)));
+    const succeeded = await Promise.all(byNode.map((ofNode) => readAll(ofNode, clock, read, deadline, onWait)));
     if (!isSettled || succeeded.includes(false)) {
       return null;
     }
@@ -108,7 +112,8 @@ export async function awaitCommitIndexes(run: Run, nodes: readonly string[]): Pr
 
   let progress = 0;
   let haveAllResponded = true;
-  const outcome = await repeatWhileBehind(run, timeoutMs, async () => {
+  const describeWait = () => `${formatList([...behind.keys()])} to reach commit index ${goal}`;
+  const outcome = await repeatWhileBehind(run, timeoutMs, describeWait, async () => {
     const indexes = await fetchCommitIndexes(run, [...behind.keys()]);
     haveAllResponded = indexes.size === behind.size;
     for (const [node, index] of indexes) {
@@ -153,7 +158,8 @@ export async function compareReplicas(run: Run, nodes: readonly string[]): Promi
 
   const timeoutMs = replicationTimeoutMsOf(run.options);
   let goal = 0;
-  const outcome = await repeatWhileBehind(run, timeoutMs, async () => {
+  const describeWait = () => `every replica to apply index ${goal}`;
+  const outcome = await repeatWhileBehind(run, timeoutMs, describeWait, async () => {
     const isGoalKnown = indexes.size === nodes.length;
     await Promise.all(nodes.map(poll));
     goal = isGoalKnown ? goal : Math.max(0, ...indexes.values());
@@ -199,8 +205,9 @@ async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): P
  * an overloaded machine does not count. `measure` resolves to null if a node could not be read.
  */
 async function repeatWhileBehind(
-  { cluster: { clock }, machine, interrupt, crashes }: Run,
+  { cluster: { clock }, machine, interrupt, crashes, context }: Run,
   timeoutMs: number,
+  describeWait: (missing: number) => string,
   measure: () => Promise<Lag | null>,
 ): Promise<ConvergenceOutcome> {
   const startNs = clock.nowNs();
@@ -243,6 +250,7 @@ async function repeatWhileBehind(
       return 'progressing';
     }
 
+    context.onWait?.(describeWait(lag.missing));
     // Sleep for a quarter of the time waited so far. This keeps the history small and the measured
     // convergence time accurate.
     const waitedMs = (clock.nowNs() - startNs) / 1e6;

@@ -38,6 +38,7 @@ async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: 
       return { name, ...outcome };
     }
 
+    run.context.onWait?.(`the final check "${name}" to hold`);
     await sleep(run.cluster.clock, delayMs);
     waitedMs += delayMs;
     delayMs = Math.min(maxPauseMsAfter(waitedMs), 2 * delayMs);

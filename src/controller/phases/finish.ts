@@ -127,11 +127,12 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
 
 /** Performs the final reads. Unless replicas may lag, they count as converged if all succeed. */
 async function readNodes(run: Run, nodes: readonly string[]): Promise<ConvergenceOutcome> {
-  const { ending, record } = run;
+  const { ending, record, cluster, context } = run;
+  context.onWait?.('the reads to succeed');
   const workload = withFinalReads(run.workload, ending.kind === 'reads' ? ending.readIndexes : null);
   if (run.workloadDefinition.converges !== true || nodes.length === 0) {
     const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
-    const isRead = await finishWorkload(workload, { nodes, clock: run.cluster.clock }, run.perform, deadline);
+    const isRead = await finishWorkload(workload, { nodes, clock: cluster.clock }, run.perform, deadline, context.onWait);
     return isRead ? 'converged' : 'unresponsive';
   }
 

@@ -82,6 +82,8 @@ export interface StoredRunRequest extends Definitions {
 export interface RunProgress {
   readonly phase: Phase;
   readonly detail: string;
+  /** What the phase waits for, such as `n2 to catch up`. Empty if it does not say. */
+  readonly waitingFor: string;
   readonly elapsedMs: number;
   readonly counts: OperationCounts;
   /** A human-readable description of the active faults. Empty if there are none. */
@@ -203,6 +205,7 @@ async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: 
       interrupt,
       record: (operation) => recorder.record(operation),
       onPhase: (phase) => recorder.setPhase(phase),
+      onWait: (subject) => recorder.setWait(subject),
       onStart: (start) => recorder.begin(start),
     });
     await Promise.race([driveRun(cluster, execution), rejectOnForce(interrupt)]);
@@ -371,6 +374,7 @@ class Recorder {
   #isClosed = false;
   #originNs: number;
   #phase: Phase = 'starting the cluster';
+  #waitingFor = '';
   #ticker: NodeJS.Timeout | null = null;
 
   constructor(cluster: Cluster, folder: string, request: StoredRunRequest, runId: string) {
@@ -416,8 +420,13 @@ class Recorder {
 
   setPhase(phase: Phase): void {
     this.#phase = phase;
+    this.#waitingFor = '';
     this.#reportProgress();
     this.#ticker ??= setInterval(() => this.#reportProgress(), 1000);
+  }
+
+  setWait(subject: string): void {
+    this.#waitingFor = subject;
   }
 
   /** Begins the history, once the cluster is up. Earlier operations are not recorded. */
@@ -523,6 +532,7 @@ class Recorder {
     this.#request.onProgress({
       phase: this.#phase,
       detail: this.#phase === 'running' ? facts.join(' · ') : '',
+      waitingFor: redact(this.#waitingFor),
       elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
       counts: this.#counters.counts,
       fault: redact(this.#counters.faults.join(', ')),
