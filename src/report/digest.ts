@@ -1,7 +1,7 @@
 // The few lines with which both the terminal and the report sum up a run. `results.json` has the
 // full reason of every check.
 
-import { shellQuote } from '../base/escape.ts';
+import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { type Episode, findEpisodes, formatWait, shapeOf } from '../checker/episodes.ts';
@@ -47,7 +47,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     // A script has few faults by design.
     notTested: test.options.script === null ? [...untestedSituations(results, missed), ...kinds] : [],
-    nextCommand: nextCommand(test.options, kinds),
+    nextCommand: nextCommand(test, kinds),
   };
 }
 
@@ -196,12 +196,17 @@ export function untestedFaults(spec: RunSpec, { faults }: Results): readonly str
 }
 
 /** Suggests the default faults, or else more seeds. Neither exceeds what a system survives. */
-function nextCommand({ system, workload, backend, scenario }: RunSpec, untestedKinds: readonly string[]): string {
+function nextCommand({ options, command }: RunData['test'], untestedKinds: readonly string[]): string {
+  const { system, workload, backend, scenario } = options;
+  // The spec also has defaults and the scenario's choices, which other seeds must be free to vary.
+  const words = shellSplit(command);
+  const keep = (flag: string) => words.includes(flag) && `${flag} ${shellQuote(words[words.indexOf(flag) + 1] ?? '')}`;
   const parts = [
     'raft-chaos run',
     system.module !== null && `--system ${shellQuote(system.module)}`,
-    workload.module !== null && `--workload ${shellQuote(workload.module)}`,
+    keep('--workload') || (workload.module !== null && `--workload ${shellQuote(workload.module)}`),
     ...system.overridden.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
+    ...['--nodes', '--latency', '--kubernetes', '--config'].map(keep),
     backend === 'sim' && '--backend sim',
     (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 8}`,
   ];

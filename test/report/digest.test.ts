@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { digestOf } from '../../src/report/digest.ts';
+import { validRun } from './fixture-run.ts';
+
+it('suggests a command for the same system and workload, with other faults and seeds', () => {
+  const run = validRun(1);
+  const after = (flags: string) => digestOf({ ...run, test: { ...run.test, command: `raft-chaos run ${flags}` } });
+  const { nextCommand } = after('--workload register --nemesis kill --nodes 3 --seed 1 --kubernetes kind/test');
+  expect(nextCommand).toMatch(/--workload register .*--nodes 3 --kubernetes kind\/test/);
+  expect(nextCommand).not.toMatch(/--nemesis|--seed /);
+  expect(after('--seed 1').nextCommand).not.toContain('--nodes');
+});
