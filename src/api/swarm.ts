@@ -9,7 +9,7 @@ import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
-import { readRunHistory } from '../controller/store/run-folder.ts';
+import { readRunHistory, updateLatestLink } from '../controller/store/run-folder.ts';
 import type { SimulationPool } from '../search/pool.ts';
 import type { SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
@@ -97,15 +97,22 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const interrupted = interrupt.requested;
 
   const runs = await storeExamples(options, tally.notValid, context);
+  // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there
+  // are too many of them.
+  const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
+  const status = mergeStatuses([tally.status(interrupted), ...statuses]);
+
+  // Each stored run has moved the link. A shrunk run moves it again, and is then the one shown.
+  const shown = shownRunOf({ status, runs });
+  if (shown !== undefined) {
+    updateLatestLink(shown.folder);
+  }
   const invalid = runs.find((run): run is CheckedRun => run.valid === false);
   const shrunk =
     invalid && !interrupt.requested ? await shrinkExample(options, invalid, tally.notValid, context) : null;
 
-  // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there
-  // are too many of them.
-  const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
   return {
-    status: mergeStatuses([tally.status(interrupted), ...statuses]),
+    status,
     firstSeed,
     interrupted,
     ...tally.counts(),
@@ -122,6 +129,11 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     runs,
     shrunk,
   };
+}
+
+/** The stored run that explains a swarm's status. */
+export function shownRunOf({ status, runs }: Pick<SwarmResult, 'status' | 'runs'>): CheckedRun | undefined {
+  return runs.find((run): run is CheckedRun => run.status === status && 'folder' in run && run.error === undefined);
 }
 
 async function shrinkExample(
@@ -167,6 +179,8 @@ async function storeExamples(
 
   // An aborted run would only hang or crash again.
   const repeatable = notValid.filter(({ abortCode }) => abortCode === undefined);
+  // Runs end in any order, but failures are listed by seed.
+  repeatable.sort((a, b) => a.options.seed - b.options.seed);
   const worstFirst = pickExamples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
   const examples = outer.requested ? worstFirst.slice(0, 1) : worstFirst;
 

@@ -6,7 +6,7 @@ import type { SwarmRunResult } from '../api/run-result.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
-import type { SwarmResult } from '../api/swarm.ts';
+import { type SwarmResult, shownRunOf } from '../api/swarm.ts';
 import { plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
@@ -138,8 +138,7 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
   // One failure is shown in full, if possible a stored one, which has a report. Invalid runs get a
   // line for each cause, and the others a line each.
   const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
-  const stored = runs.find((run) => run.status === status && 'folder' in run && run.error === undefined);
-  const shown = stored ?? failures.find(({ valid }) => valid === false) ?? failures[0];
+  const shown = shownRunOf({ status, runs }) ?? failures.find(({ valid }) => valid === false) ?? failures[0];
   const invalid = failures.filter(({ valid }) => valid === false).sort((a, b) => a.seed - b.seed);
   if (invalid.some(({ seed }) => seed !== shown?.seed)) {
     printFailureGroups(terminal, invalid);
