@@ -104,10 +104,14 @@ function swarmNotes(swarm: SwarmResult): Note[] {
   const { status, firstSeed, livenessChecked, verified, notValid } = swarm;
   const seedFacts = [
     `from ${firstSeed}`,
-    `${livenessChecked} had to make progress during a fault`,
+    `${livenessChecked} tested availability under faults`,
     `${verified} passed the determinism check`,
   ];
   const notes: Note[] = [['seeds', seedFacts.join('; ')], ...swarm.servers.map((server): Note => ['server', server])];
+  const workloads = swarm.situations.filter(({ kind, runs }) => kind === 'workload' && runs > 0);
+  if (workloads.length > 0) {
+    notes.push(['workloads', workloads.map(({ name, runs }) => `${runs} ${name}`).join(', ')]);
+  }
   const scenarios = Object.entries(swarm.scenarios).map(([name, count]) => `${count} ${name}`);
   if (scenarios.length > 0) {
     notes.push(['scenarios', scenarios.join(', ')]);
@@ -115,7 +119,10 @@ function swarmNotes(swarm: SwarmResult): Note[] {
   if (swarm.skippedScenarios.length > 0) {
     notes.push(['not tested', `${formatList(swarm.skippedScenarios)}, because --rate or --time-limit is set`]);
   }
-  notes.push(['operations', describeOutcomes(swarm.outcomes)], ...errorNotes(swarm.errors));
+  notes.push(['operations', describeOutcomes(swarm.outcomes)]);
+  const remark =
+    status === exitStatus.valid ? '\nNone of these is an anomaly: each has an explanation, such as a fault.' : '';
+  notes.push(...errorNotes(swarm.errors).map(([label, text]): Note => [label, text + remark]));
 
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   if (unknown.length > 0) {

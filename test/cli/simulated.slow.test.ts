@@ -70,6 +70,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       const { status, stdout, stderr } = await runInProcess([...args, '--runs-dir', runs]);
       expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid, 0 invalid, 0 unknown; \d+ s simulated/);
       expect(stdout).toContain('1 passed the determinism check');
+      expect(stdout).toMatch(/workloads: +\d \w+/);
       expect(status).toBe(0);
       expect(stderr).toContain('seeds from 549');
       expect(readdirSync(runs)).toEqual([]);
