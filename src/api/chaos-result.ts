@@ -121,7 +121,8 @@ function describeRun(run: CheckedRun | null): readonly string[] {
   const active = (run.findings[0]?.faults ?? []).flatMap((index) => run.faults[index] ?? []);
   const names = active.filter(({ effective }) => effective).map((fault) => `${fault.nemesis} ${fault.description}`);
   const faults = names.length === 0 ? [] : [`Active faults: ${[...new Set(names)].join('; ')}`];
-  return [...faults, `Report: ${run.report}`, `Reproduce: ${run.command}`];
+  const cause = run.cause === undefined ? [] : [`Cause: ${run.cause}`];
+  return [...cause, ...faults, `Report: ${run.report}`, `Reproduce: ${run.command}`];
 }
 
 /** Restores the class of a run's error, which was lost when the result became plain data. */
