@@ -133,7 +133,12 @@ export const collectOptions = {
   ...nightlyOutputOptions,
 } as const satisfies OptionTable;
 
-export const nightlyOptions = { ...inGroup('Nightly run', nightlyOnlyOptions), ...jobOptions, ...runOptions };
+export const nightlyOptions = {
+  ...inGroup('Nightly run', nightlyOnlyOptions),
+  ...jobOptions,
+  ...runOptions,
+  seed: { ...runOptions.seed, defaultDescription: "today's date in UTC, as YYYYMMDD" },
+};
 
 export type NightlyOptions = InputOf<typeof nightlyOptions>;
 
