@@ -11,9 +11,12 @@ export function describeOperationCounts(stats: HistoryStats): string {
   return `${plural(stats.operations, 'operation')} (${describeOutcomes(stats)})`;
 }
 
-/** Such as `98.2 ok/s`. Null if the history has no timestamps. */
-export function describeThroughput({ throughput }: HistoryStats): string | null {
-  return throughput === null ? null : `${formatCount(Number(throughput.toPrecision(3)))} ok/s`;
+/**
+ * Such as `98.2 ok/s`. Null if the history has no timestamps, or if the rate exceeds the count,
+ * because it is then extrapolated from less than a second.
+ */
+export function describeThroughput({ throughput, ok }: HistoryStats): string | null {
+  return throughput === null || throughput > ok ? null : `${formatCount(Number(throughput.toPrecision(3)))} ok/s`;
 }
 
 /** Such as `p50 3.1 ms, p95 8 ms, p99 120 ms, max 1.2 s`. Null if the history shows no latency. */

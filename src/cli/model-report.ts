@@ -136,7 +136,6 @@ function findingLines(
   return [
     `Discovered "${property.name}" ${kind} Path[${path.steps.length}]:`,
     ...path.steps.map(({ action }) => `- ${model.describeAction(action)}`),
-    `Fingerprint path: ${fingerprintsOf(model, path).join('/')}`,
   ];
 }
 

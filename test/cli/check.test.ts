@@ -6,6 +6,12 @@ import { runInProcess as run } from './command-line.ts';
 const failedCas = '{:type :invoke :process 2 :f :cas :value [1 2]} {:type :fail :process 2 :f :cas :value [1 2]}';
 
 describe('imported histories', () => {
+  it('shows no rate for a history of less than a second', async () => {
+    const write = (type: string, time: number) => `{:type :${type} :process 0 :f :write :value 1 :time ${time}}`;
+    const { stdout } = await check(write('invoke', 1) + write('ok', 9), '--model', 'register');
+    expect(stdout).toMatch(/operations: 1 \(.*\)\n/);
+  });
+
   it.each([
     ['a nil read is inconclusive in EDN', written + readOf('nil'), [], 0],
     ['unless an option overrides that', written + readOf('nil'), ['--nil-read', 'absent'], 1],

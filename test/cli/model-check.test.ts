@@ -13,7 +13,6 @@ describe('model check', () => {
     expect(stdout).toContain('All states up to depth 7 were visited; longer paths were not.');
     expect(stderr).toContain('Log Liveness needs --depth 14');
     expect(stdout).toMatch(/Discovered "Election Liveness" example Path\[5\]:\n- n\d: election timeout\n/);
-    expect(stdout).toMatch(/Fingerprint path: [0-9a-f]{16}(\/[0-9a-f]{16}){5}\n/);
     expect(stdout).toContain('Leader Completeness: no counterexample so far');
     expect(stderr).not.toContain('Discovered');
   });

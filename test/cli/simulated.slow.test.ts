@@ -125,6 +125,8 @@ describe('raft-chaos run --backend sim --seeds', () => {
       ]);
       const [, invalid] = /2 of 2 runs: \d+ valid, (\d+) invalid/.exec(stdout) ?? [];
       expect(Number(invalid)).toBeGreaterThan(1);
+      expect(stdout).toContain('run 1, with seed 1');
+      expect(JSON.parse(readFileSync(join(runs, 'latest/test.json'), 'utf8'))).toMatchObject({ options: { seed: 1 } });
       expect(stdout).toMatch(/^ {2}INVALID {2}seed \d+ .*\n( .*\n)*\nINVALID /m);
       expect(stdout).toMatch(/reproduce: +raft-chaos run .*--backend sim .*--nodes 3.*\n {2}report: .*\n$/);
       expect(status).toBe(1);

@@ -83,7 +83,11 @@ it.each([
     'not-simulated',
     'the child process `true` is not simulated',
   ],
-  ['createServer(() => undefined).listen(4000)', 'node-not-up', 'does not listen on port 3000, but on 4000'],
+  [
+    'createServer(() => undefined).listen(4000)',
+    'node-not-up',
+    'did not start: after 60 s the program does not listen on port 3000, but on 4000',
+  ],
   ['createServer(); throw new Error("no database")', 'node-not-up', 'no database'],
 ])('does not report a simulator limitation as an anomaly: %s', async (code, error, reason) => {
   await withProgramFiles({ 'server.cjs': `const { createServer } = require("http"); ${code}` }, async (folder) => {

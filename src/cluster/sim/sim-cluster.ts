@@ -851,7 +851,7 @@ async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promis
       throw error;
     }
     if (node.state === 'dead') {
-      throw new StartupExitError(`${node.name} did not start: ${node.log}`);
+      throw new StartupExitError(`${node.name} did not start: ${node.log.replace(/^cannot start: /, '')}`);
     }
     throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
   });

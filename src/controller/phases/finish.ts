@@ -132,7 +132,13 @@ async function readNodes(run: Run, nodes: readonly string[]): Promise<Convergenc
   const workload = withFinalReads(run.workload, ending.kind === 'reads' ? ending.readIndexes : null);
   if (run.workloadDefinition.converges !== true || nodes.length === 0) {
     const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
-    const isRead = await finishWorkload(workload, { nodes, clock: cluster.clock }, run.perform, deadline, context.onWait);
+    const isRead = await finishWorkload(
+      workload,
+      { nodes, clock: cluster.clock },
+      run.perform,
+      deadline,
+      context.onWait,
+    );
     return isRead ? 'converged' : 'unresponsive';
   }
 
