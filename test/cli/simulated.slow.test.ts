@@ -70,6 +70,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       const { status, stdout, stderr } = await runInProcess([...args, '--runs-dir', runs]);
       expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid, 0 invalid, 0 unknown; \d+ s simulated/);
       expect(stdout).toContain('1 passed the determinism check');
+      expect(stdout).toMatch(/workloads: +\d \w+/);
       expect(status).toBe(0);
       expect(stderr).toContain('seeds from 549');
       expect(readdirSync(runs)).toEqual([]);
@@ -124,6 +125,8 @@ describe('raft-chaos run --backend sim --seeds', () => {
       ]);
       const [, invalid] = /2 of 2 runs: \d+ valid, (\d+) invalid/.exec(stdout) ?? [];
       expect(Number(invalid)).toBeGreaterThan(1);
+      expect(stdout).toContain('run 1, with seed 1');
+      expect(JSON.parse(readFileSync(join(runs, 'latest/test.json'), 'utf8'))).toMatchObject({ options: { seed: 1 } });
       expect(stdout).toMatch(/^ {2}INVALID {2}seed \d+ .*\n( .*\n)*\nINVALID /m);
       expect(stdout).toMatch(/reproduce: +raft-chaos run .*--backend sim .*--nodes 3.*\n {2}report: .*\n$/);
       expect(status).toBe(1);
