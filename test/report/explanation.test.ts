@@ -399,6 +399,12 @@ describe('an explanation', () => {
     expect(step.text).toMatchSnapshot();
   });
 
+  it('keeps the key of a read apart from its result', () => {
+    const invocation = { ...writing(1, 2).invocation, f: 'read', key: 'k2', value: null };
+    const completion = { ...invocation, type: 'ok', value: 5 } as const;
+    expect(responseStep({ invocation, completion }, anomaly).text).toBe("n1 responds to client 4's read of k2 with 5");
+  });
+
   it('shows a crashed node as running again once it sends a message', () => {
     const builder = builderFor({ ...emptyFocus, untilNs: 1e9 });
     builder.addCrash({ node: 'n1', exitCode: 1, output: '', restart: 1 }, 5e6);

@@ -25,10 +25,10 @@ describe.runIf(needsPostgres())('a swarm', () => {
   it.each([
     [
       1,
-      /`SELECT stock FROM items WHERE id = ('\d+')`.* overlaps with .*`UPDATE items SET stock = stock - 1 WHERE id = \1`/,
+      /`SELECT stock FROM items WHERE id = ('\d+')`.* Then B commits `UPDATE items SET stock = stock - 1 WHERE id = \1`/,
     ],
     [4, /`UPDATE pairs .*` .*is aborted by a deadlock, and then .*`UPDATE pairs /],
-    [7, /`INSERT INTO used SELECT ('\d+').*` .*overlaps with .*`INSERT INTO used SELECT \1/],
+    [7, /`INSERT INTO used SELECT ('\d+').*` .*B commits `INSERT INTO used SELECT \1/],
   ])('finds the race of handler %i in two runs, and names its statements', (handler, cause) =>
     withDirectory(async (directory) => {
       const systems = join(root, 'test/verdicts/accuracy/systems');

@@ -322,10 +322,9 @@ function checkBounds(read: Success, additions: Additions, freshness: Freshness):
 
   const { invocation, completion } = read;
   const isTooHigh = found > upper;
-  const certainty = `${certain} had definitely been added before it began (operation #${invocation.index})`;
   const limit = isTooHigh
     ? `at most ${upper} was possible, because no more had been requested before it ended`
-    : `at least ${lower} was expected, because ${certainty}`;
+    : `at least ${lower} was expected, because ${certain} had definitely been added before it began`;
 
   const failedIndex = additions.explainByFailure(read, bounds);
   let explanation = 'An acknowledged addition is missing.';

@@ -80,9 +80,9 @@ function describeResponse(pair: Pair, anomaly: Anomaly): string {
   if (!isRead(invocation)) {
     return `${node} responds to client ${process}: ${result}`;
   }
-  const subject = key === undefined ? '' : `, who reads ${key}`;
+  const subject = key === undefined ? ':' : `'s read of ${key} with`;
   const details = [result, ...resultHighlights(pair, anomaly)].join('; ');
-  return `${node} responds to client ${process}${subject}: ${details}`;
+  return `${node} responds to client ${process}${subject} ${details}`;
 }
 
 function formatResult({ invocation, completion }: Pair): string {

@@ -38,6 +38,7 @@ interface Race {
   readonly text: string;
 }
 
+/** The text calls the loser's request A, and the rival's B, because both may be on one node. */
 interface Conflict {
   readonly loser: Statement;
   readonly rival: Statement;
@@ -77,8 +78,14 @@ export function findRace(requests: readonly Transmission[], cited: readonly Tran
   if (conflict === undefined) {
     return null;
   }
-  const lines = [`Two statements race: ${conflict.text}`, ...interleave(conflict, statements)];
+  const lines = [`Two requests race, ${locate(conflict)}. ${conflict.text}`, ...interleave(conflict, statements)];
   return { request: conflict.loser.request, text: lines.join('\n') };
+}
+
+function locate({ loser, rival }: Conflict): string {
+  const first = loser.request.sender;
+  const second = rival.request.sender;
+  return first === second ? `A and B, both on ${first}` : `A on ${first} and B on ${second}`;
 }
 
 /** A write that undoes a deletion does more harm than one that overwrites another. */
@@ -169,7 +176,7 @@ function findDeadlock(victim: Statement, rivals: readonly Statement[]): Conflict
   return {
     loser: victim,
     rival,
-    text: `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues`,
+    text: `A's ${quote(victim)} is aborted by a deadlock, and then B's ${quote(rival)} continues`,
   };
 }
 
@@ -199,10 +206,10 @@ function findMissedWrite(read: Statement, rivals: readonly Statement[], all: rea
     return null;
   }
 
-  const ending = isAlsoWrite
-    ? 'while it is in progress'
-    : `between that read and the commit of ${quote(dependentWrite)}`;
-  return { loser: read, rival: missed, text: `${quote(read)} overlaps with ${quote(missed)}, which commits ${ending}` };
+  const text = isAlsoWrite
+    ? `A begins ${quote(read)}. Before A commits it, B commits ${quote(missed)}`
+    : `A reads with ${quote(read)}. Then B commits ${quote(missed)}. Then A commits ${quote(dependentWrite)}`;
+  return { loser: read, rival: missed, text };
 }
 
 /** Goes by the connection if the requests are not known. */
@@ -229,7 +236,7 @@ function findWriteAfter(read: Statement, all: readonly Statement[]): Statement |
   return next !== undefined && !isWrite(next.request) ? findWriteAfter(next, all) : next;
 }
 
-function quote({ request: { sender, message }, text }: Statement): string {
+function quote({ request: { message }, text }: Statement): string {
   const location = message.source === undefined ? '' : ` (${message.source})`;
-  return `${sender}'s \`${text}\`${location}`;
+  return `\`${text}\`${location}`;
 }

@@ -152,7 +152,7 @@ describe('counter', () => {
     }
     // The addition that failed explains 12, and not 0.
     for (const [value, operations, why] of [
-      [0, [6, 8], /at least 1 was expected.* is missing/],
+      [0, [6, 8], /^A read returned 0 \(operation #8\), but at least 1 was expected[^#]* is missing/],
       [12, [5, 6, 8], /at most 11 was possible.* had failed/],
       [16, [6, 8], /at most 11 was possible.* counted twice/],
     ] as const) {

@@ -221,4 +221,7 @@ it('names a race with a decrement that reaches zero', () => {
     [32, 33, 'db:5', 'n1:1', 'OK -1'],
   ]);
   expect(causes).toEqual([expect.stringContaining('B: DECR left:17 → OK 0')]);
+  expect(causes[0]?.split('\n')[0]).toBe(
+    'Two requests race, A and B, both on n1. A reads with `GET left:17`. Then B commits `DECR left:17`. Then A commits `DECR left:17`',
+  );
 });
