@@ -326,7 +326,7 @@ export const scenarios: readonly Scenario[] = [
   // Swarms of services. Races are their most common bugs, and the cheapest to find.
   {
     name: 'races',
-    summary: 'bursts of requests and late writes, without other faults',
+    summary: 'bursts of requests, and no faults except late writes in a simulated PostgreSQL',
     mode: 'swarm',
     applies: mayRace,
     weight: 2,
