@@ -10,9 +10,9 @@ export interface FaultReach {
   readonly degraded: readonly string[];
 }
 
-export function faultReach({ nemesis, operations }: FaultRecord, history: readonly Operation[]): FaultReach {
-  // A fault's first operation in the history records its target.
-  const { shape, groups, nodes } = recordOf(recordOf(history[operations[0] ?? -1]?.value)['target']);
+export function faultReach(fault: FaultRecord, history: readonly Operation[]): FaultReach {
+  const { nemesis } = fault;
+  const { shape, groups, nodes } = targetOf(fault, history);
   const isCut = nemesis === 'partition' && Array.isArray(groups) && groups.every(isTexts);
   return {
     cut: isCut ? cutLinks(shape as PartitionShape, groups) : [],
@@ -24,6 +24,16 @@ export function faultReach({ nemesis, operations }: FaultRecord, history: readon
 export function affectedNodes(fault: FaultRecord, history: readonly Operation[]): ReadonlySet<string> {
   const { cut, degraded } = faultReach(fault, history);
   const { hit = [], hub } = fault;
+  const { nodes } = targetOf(fault, history);
+  // A fault such as a rolling restart takes no node out for its whole time, so it has hit none.
+  if (hit.length === 0 && isTexts(nodes)) {
+    return new Set(nodes);
+  }
   const hasSide = hub === undefined && hit.length > 0;
   return new Set([...(hasSide ? hit : cut.flatMap(({ from, to }) => [from, to])), ...degraded]);
+}
+
+/** A fault's first operation in the history records its target. */
+function targetOf({ operations }: FaultRecord, history: readonly Operation[]): Readonly<Record<string, unknown>> {
+  return recordOf(recordOf(history[operations[0] ?? -1]?.value)['target']);
 }
