@@ -193,13 +193,13 @@ function swapInEffect(effect: Effect, swap: ConfigurationSwap): Effect[] {
 }
 
 /**
- * Planted bug: a node skips the first log entry after a snapshot, both on restart and when
- * installing a snapshot from the leader.
+ * Planted bug: a node skips the next entry if its log has no committed entries left. That can
+ * follow a restart, a snapshot from the leader, or a snapshot of its own.
  */
 const forgetfulSnapshot: ProtocolBug = {
   target: 'protocol',
   name: 'forgetful-snapshot',
-  summary: 'a node that restores a snapshot skips the first entry after it',
+  summary: 'a node can skip the first entry after a snapshot that it takes or restores',
   workload: 'broadcast',
   nemeses: ['kill', 'membership'],
   options: { 'snapshot-every': '200' },
