@@ -14,8 +14,8 @@ export const packages = { folder: 'test/verdicts/npm-bugs/services' };
  *
  * - `kinds`: the anomalies that show this bug, and no other.
  * - `control`: the value of `lib` that has the fix or a workaround.
- * - `secondBug`: why the control may be invalid, with the script in services/real/ that confirms it
- *   without the simulator.
+ * - `secondBug`: why the control may be invalid, with the script that confirms it without the
+ *   simulator: a file in services/real/, or a page that has it.
  * - `correct`: the value of `lib` that has neither bug, for the accuracy suite.
  */
 export const bugs = [
@@ -36,7 +36,7 @@ export const bugs = [
     workload: 'test/verdicts/npm-bugs/once.mjs',
     kinds: ['twice'],
     control: 'fixed',
-    secondBug: 'the client delivers recovered events twice (socketio-twice.js)',
+    secondBug: 'the client delivers recovered events twice (docs/found/npm.md)',
     correct: 'workaround',
   },
   {
@@ -44,7 +44,7 @@ export const bugs = [
     report: 'graphile/worker#592',
     kinds: ['not-resumed'],
     control: 'fixed',
-    secondBug: 'completeJob is not awaited (graphile-rejection.js)',
+    secondBug: 'completeJob is not awaited (docs/found/npm.md)',
   },
   {
     name: 'bullmq',
