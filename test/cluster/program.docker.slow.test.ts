@@ -14,9 +14,7 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
   it('on the wrong port is reported after the startup timeout', async () => {
     const wrong = { ...system, environment: () => ({ PORT: '4000' }), ready: { nodeTimeoutMs: 3000 } };
     const other = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, { log, system: wrong });
-    const beginMs = performance.now();
     await expect(other.start()).rejects.toThrow(/after 3 s.* port 8080, only on 4000: .*correct `port`/);
-    expect(performance.now() - beginMs).toBeLessThan(30_000);
     await other.stop();
   });
 });

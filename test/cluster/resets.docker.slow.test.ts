@@ -46,7 +46,7 @@ describe.skipIf(!(await needsDocker()))('connection resets in Docker', () => {
   const responses = { from: 'n2', to: 'n1' };
   const inject = (fault: ResetFault) =>
     cluster.network.degrade('reset', [responses, { from: 'n1', to: 'n2' }], { resetRatios: { [fault]: 1 } });
-  const poll = (node: TestedNode) => expect.poll(() => node.get('/'), { timeout: 10_000 });
+  const poll = (node: TestedNode) => expect.poll(() => node.get('/'));
 
   /** Expects ECONNRESET at both ends, and one counted reset. */
   async function expectReset(fault: ResetFault): Promise<void> {

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits, type ParseResult, RequestParser, request } from '../../examples/library/redis-kv/resp.ts';
 
 const byteString = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString('latin1'));
@@ -72,10 +72,13 @@ describe('requests', () => {
     });
   });
 
-  it('of a megabyte in small chunks are parsed in linear time', () => {
+  it('of a megabyte in small chunks are not copied again for each chunk', () => {
     const value = 'v'.repeat(limits.argumentBytes);
     const stream = request(['SET', 'k', value]);
     const pieces = Array.from({ length: Math.ceil(stream.length / 100) }, (_, offset) => offset * 100);
+    const concat = vi.spyOn(Buffer, 'concat');
+    onTestFinished(() => concat.mockRestore());
     expect(parse(stream, pieces).commands).toEqual([['SET', 'k', value]]);
+    expect(concat.mock.calls.length).toBeLessThan(5);
   });
 });

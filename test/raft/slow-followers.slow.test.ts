@@ -152,11 +152,8 @@ it.each([true, false])(
     await eventually(() => [n2, n3].some((raft) => raft.status().role === 'leader'));
     expect(n3.status().role).toBe('leader');
 
-    // A transfer to the node that is down blocks no writes.
     await eventually(() => !n3.status().followers![0]!.isActive);
-    const startMs = performance.now();
     await expect(n3.transferLeadership('n1')).rejects.toMatchObject({ code: 'transfer-failed', definite: true });
-    expect(performance.now() - startMs).toBeLessThan(params.electionTimeoutMs[0]);
   },
   timeoutMs,
 );

@@ -167,26 +167,14 @@ describe.skipIf(chromiumPath === false)('operations and logs in a browser', { ti
     }
   });
 
-  // The same scripts have needed from 0.4 to 1.4 s on different machines, so this limit must not
-  // decide a commit's CI.
-  it('opens and filters 500,000 operations within a second of processor time each', { timeout: 240_000 }, async () => {
+  it('opens and filters 500,000 operations, and renders only a few of them', { timeout: 600_000 }, async () => {
     const text = report(lostRun(1000, 500), output(300_000, 500, noise(3)));
     expect(Buffer.byteLength(text)).toBeLessThan(5_000_000);
     writeFileSync(join(folder, 'long.html'), text);
-    const page = await browser.browser.newPage();
-    const session = await page.context().newCDPSession(page);
-    await session.send('Performance.enable', { timeDomain: 'threadTicks' });
-    const usedS = async (): Promise<number> => {
-      const { metrics } = await session.send('Performance.getMetrics');
-      return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN;
-    };
-    await page.goto(pathToFileURL(join(folder, 'long.html')).href);
-    await page.waitForSelector('main:not(:has(.rows output:empty))');
-    const openedS = await usedS();
+    const { page } = await open('long');
+    expect(await page.locator('.rows tbody tr').count()).toBeLessThan(200);
     await page.fill('#operations [name=search]', 'broadcast n3');
     expect(await count(page, 'operations')).toMatch(/^\d,\d+ of [\d,]+ operations in this page$/);
-    const filteredS = (await usedS()) - openedS;
-    expect(openedS).toBeLessThan(1);
-    expect(filteredS).toBeLessThan(1);
+    expect(await page.locator('.rows tbody tr').count()).toBeLessThan(200);
   });
 });

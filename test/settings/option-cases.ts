@@ -96,11 +96,21 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(json.faults.map(({ nemesis }) => nemesis)).toEqual(['pause', 'kill']);
     await expectUsageError(raft('--nemesis kill:for=1:for=2'), 'for is given twice');
   },
-  '--time-limit': async (runner) => expect(seconds(await loadedRun(runner), 'recovery')).toBeCloseTo(3, 0),
-  '--rate': async (runner) =>
-    expect(invocations(await loadedRun(runner)).length).toBeGreaterThan(
-      2 * invocations(await defaultRun(runner)).length,
-    ),
+  '--time-limit': {
+    sim: async (runner) => expect(seconds(await loadedRun(runner), 'recovery')).toBeCloseTo(3, 0),
+    docker: async (runner) => {
+      const loadS = seconds(await loadedRun(runner), 'recovery');
+      expect([loadS > 2.5, loadS < 15]).toEqual([true, true]);
+    },
+  },
+  '--rate': async (runner) => {
+    const outcome = await defaultRun(runner);
+    // The scenario's rate is 30. A real machine may reach less, but not more.
+    expect(invocations(outcome).filter(({ time = 0 }) => time < 2e9).length).toBeLessThan(120);
+    if (runner.backend === 'sim') {
+      expect(invocations(await loadedRun(runner)).length).toBeGreaterThan(2 * invocations(outcome).length);
+    }
+  },
   '--burst': async ({ raft }) => {
     const calls = invocations(await expectVerdict(raft('--workload register --burst 3'), true));
     const followers = calls.filter(({ time = 0, key }, index) => {
@@ -244,8 +254,9 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
   padding: nodeOptionCase(`--option padding=100000 ${catchingUp}`, async (outcome, { raft }) =>
     expect(Math.max(...batchSizes(outcome))).toBeLessThan(Math.max(...batchSizes(await raft(catchingUp))) / 2),
   ),
-  'apply-delay': nodeOptionCase('--option apply-delay=20ms --nodes 1', async (outcome, { raft }) => {
-    expect(latencyMs(outcome)).toBeGreaterThan(1.5 * latencyMs(await raft('--nodes 1')));
+  'apply-delay': nodeOptionCase('--option apply-delay=20ms --nodes 1', async (outcome, { raft, backend }) => {
+    // On a busy machine, the latency without the delay can be of any size.
+    expect(latencyMs(outcome)).toBeGreaterThan(backend === 'sim' ? 1.5 * latencyMs(await raft('--nodes 1')) : 10);
     await expectUsageError(
       raft('--option apply-delay=1ms --option application=deliveries'),
       'requires a state machine',

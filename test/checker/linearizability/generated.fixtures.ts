@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { withPollLimit } from '../../../src/checker/budget.ts';
 import { partitionHistory } from '../../../src/checker/linearizability/calls.ts';
 import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { decide } from '../../../src/checker/linearizability/decide.ts';
@@ -12,6 +13,8 @@ import type { Operation } from '../../../src/history/operation.ts';
 import { unlimited } from './histories.ts';
 
 const generator = join(import.meta.dirname, '../../../bench/checker/generate.mjs');
+/** The hardest of these histories needs 26. */
+const maxPolls = 1000;
 
 export function generated(args: string): Operation[] {
   const text = execFileSync(process.execPath, [generator, ...args.split(' ')], {
@@ -29,8 +32,7 @@ export function testLinearizable(cases: readonly string[]): void {
   it.each(cases)('%s: linearizable, and the order given is one', (args) => {
     const model = getModel('cas-register');
     // A search that takes exponential time fails here instead of holding up all tests.
-    const end = performance.now() + 60_000;
-    const budget = { ...unlimited, deadlineReached: () => performance.now() > end };
+    const budget = withPollLimit(unlimited, maxPolls);
     for (const { problem } of partitionHistory(generated(args), model, defaultSemantics).parts) {
       for (const result of [search(problem, budget), decide(problem, budget)]) {
         expect(result.kind).toBe('linearizable');

@@ -109,6 +109,14 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     expect(cluster.delivered('b')).toHaveLength(2);
   });
 
+  it('not to a node that has long been silent: it fails at once, and so blocks no writes', () => {
+    const cluster = led(three, { config: cautious });
+    cluster.crash('c');
+    cluster.pass(1000);
+    transfer(cluster, 'a', 100, 'c');
+    expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: true });
+  });
+
   it('with an unknown outcome, if the target was sent TimeoutNow and is silent: it may still start an election', () => {
     const cluster = led(three);
     transfer(cluster, 'a', 100, 'c');
