@@ -80,12 +80,13 @@ jobs:
           path: runs/worse-ratios.json
           key: benchmarks/${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: benchmarks/
-      # The runner has Go and Rust.
+      # The runner has Go, Rust and Chrome.
       - name: Run the benchmarks beside their peers
         run: |
           sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server
           npm ci
           npm run bench -- --nightly runs/worse-ratios.json
+        env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
       - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         if: ${{ !cancelled() }}
         with:

@@ -6,7 +6,7 @@ export function pageOf({ date, commit, isModified, cores, processor, node, load,
   const busy = load > cores ? ' **The machine was busy, so even the ratios are rough.**' : '';
   return `# Benchmarks
 
-How fast the checkers, the Raft library and the simulator are, each beside a peer that ran on the same machine in the same run.
+How fast the checkers, the Raft library, the simulator and the report are, each beside a peer that ran on the same machine in the same run.
 
 \`npm run bench\` wrote this page and [its figures as JSON](../bench/results.json) on ${date}, at commit ${commit}${isModified ? ' with uncommitted changes' : ''}:
 ${cores} cores (${processor}), Node.js ${node}, load average ${load} at the start.${busy}
@@ -18,7 +18,7 @@ ${sections.map((section, index) => sectionOf(section, measured[index])).join('\n
 
 ## Run it yourself
 
-In a clone on Linux, with Go, Rust and etcd installed, \`npm run bench\` takes about three minutes. The first run also builds the peers. If a tool is missing or a
+In a clone on Linux, with Go, Rust, etcd and Chromium installed, \`npm run bench\` takes about four minutes. The first run also builds the peers. If a tool is missing or a
 benchmark fails, this page says so and the command exits with 1. \`npm run bench -- --against REF\` compares the simulator with another commit than the previous one.
 
 ## Regressions

@@ -7,6 +7,7 @@
 //   expected  the ratio that later nightly runs are held to; absent if they are not
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { chromiumPath } from '../../scripts/docs/browser.mjs';
 import { median } from '../raft/machine.mjs';
 import { withCheckout } from './checkout.mjs';
 import { git, output, resultOf, root } from './commands.mjs';
@@ -171,7 +172,22 @@ of three checks.`,
   },
 };
 
-export const sections = [linearizability, raft, model, simulator, transactions, totalOrder];
+const report = {
+  title: 'Report',
+  script: 'report/open.mjs',
+  tools: { [chromiumPath]: `Chromium (at ${chromiumPath}, or set \`RAFT_CHAOS_CHROMIUM\`)` },
+  about: `A new Chromium opens the report that \`check --report\` writes for 500,000 operations on 100 keys. The time ends with the first frame that lists
+operations. The list has only a part of so long a history, and the page has no logs.
+
+The peer is the same page with scripts disabled, which lists nothing. So the ratio is below 1, and shows what the scripts cost.`,
+  measure() {
+    const { oursMs, peerMs, bytes } = resultOf(this.script, ['--rounds', `${rounds}`, '500000']);
+    const figures = [cost('500,000 operations: time to open', 'ms', oursMs, peerMs)];
+    return { peer: 'without scripts', figures, note: `The page has ${rounded(bytes / 1e6)} MB.` };
+  },
+};
+
+export const sections = [linearizability, raft, model, simulator, transactions, totalOrder, report];
 
 function versionIn(file, pattern) {
   return pattern.exec(readFileSync(join(root, 'bench', file), 'utf8'))[1];

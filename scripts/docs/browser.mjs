@@ -1,9 +1,10 @@
 import { chromium } from 'playwright-core';
 
+export const chromiumPath = process.env.RAFT_CHAOS_CHROMIUM ?? '/usr/bin/chromium';
+
 /** Calls `use` with an empty page in Chromium. `options` are those of Playwright's `newPage`. */
 export async function withPage(options, use) {
-  const executablePath = process.env.RAFT_CHAOS_CHROMIUM ?? '/usr/bin/chromium';
-  const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-gpu'] });
+  const browser = await chromium.launch({ executablePath: chromiumPath, args: ['--no-sandbox', '--disable-gpu'] });
   try {
     const page = await browser.newPage(options);
     page.setDefaultTimeout(120_000);
