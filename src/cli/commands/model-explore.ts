@@ -26,8 +26,8 @@ export function addExploreCommand(model: Command): void {
 }
 
 const help = `
-Press Ctrl-C to stop. To open a path from \`raft-chaos model check --json\`, append #/ and its fingerprints to the URL,
-separated by slashes. Both commands must have the same model options.`;
+Press Ctrl-C to stop. To open a fingerprint path printed by \`raft-chaos model check\`, append #/ and the path to the URL.
+Both commands must have the same model options.`;
 
 async function exploreModel(args: ExploreArguments, command: string): Promise<void> {
   const port = parseIntegerOption('--port', args.port, 0, 65535);
