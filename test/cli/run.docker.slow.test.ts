@@ -54,7 +54,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const args = ['run', '--bug', 'lost-ack', '--nemesis', 'partition:shape=isolate-leader:every=5:for=3'];
       const { status, stdout } = await run([...args, '--time-limit', '12', '--seed', '1', '--runs-dir', runs]);
       expect(status).toBe(1);
-      expect(stdout).toMatch(/lost: Message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation #\d+\)/);
+      expect(stdout).toMatch(/lost: The message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation #\d+\)/);
       expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('was acknowledged by');
     });
   });

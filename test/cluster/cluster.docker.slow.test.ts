@@ -47,20 +47,21 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
         { from: 'n2', to: 'n1' },
       ]);
       await cluster.partitions.probe!();
-      const before = await cluster.partitions.dropped();
+      const droppedFromN2 = async () =>
+        (await cluster.partitions.dropped()).find(({ from }) => from === 'n2')?.packets ?? 0;
+      const beforeCut = await droppedFromN2();
+      expect(beforeCut).toBeGreaterThan(0);
       await cluster.partitions.cut('b', [
         { from: 'n2', to: 'n1' },
         { from: 'n3', to: 'n1' },
       ]);
+      expect(await droppedFromN2()).toBeGreaterThanOrEqual(beforeCut);
       expect(names(await cluster.partitions.probe!())).toEqual(allBut('n1>n2', 'n2>n1', 'n3>n1'));
+      const beforeHeal = await droppedFromN2();
       await cluster.partitions.heal('a');
+      expect(await droppedFromN2()).toBeGreaterThanOrEqual(beforeHeal);
       expect(names(await cluster.partitions.probe!())).toEqual(allBut('n2>n1', 'n3>n1'));
-      const after = await cluster.partitions.dropped();
-      expect(names(after)).toEqual(['n2>n1', 'n3>n1']);
-      const count = (counts: typeof after) => counts.find(({ from }) => from === 'n2')?.packets ?? 0;
-      // Two more probes have sent six packets each. If the counter had been reset, it would be
-      // lower.
-      expect(count(after)).toBeGreaterThanOrEqual(count(before) + 10);
+      expect(names(await cluster.partitions.dropped())).toEqual(['n2>n1', 'n3>n1']);
       await cluster.healAll();
       expect(names(await cluster.partitions.probe!())).toEqual(names(links));
     });
