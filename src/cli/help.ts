@@ -28,7 +28,7 @@ const examples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'h.jsonl --model register --report h.html': 'also write a report',
   },
   replay: {
-    'runs/latest': 'replay the newest run',
+    'runs/latest': 'replay the latest run',
     'runs/latest --system ./system.ts': 'see whether your fix works',
     'runs/latest --times 10': 'see how often a failure in Docker recurs',
   },
@@ -45,8 +45,8 @@ const examples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     explore: 'step through the states in the browser',
   },
   list: { nemeses: 'one line for each nemesis', 'nemeses partition': 'the options of one' },
-  export: { 'runs/latest --format edn': 'convert the history of the newest run' },
-  report: { 'runs/latest': 'write the report of the newest run again' },
+  export: { 'runs/latest --format edn': 'convert the history of the latest run' },
+  report: { 'runs/latest': 'write the report of the latest run again' },
   serve: { '--runs-dir runs': 'browse the runs in this folder' },
 };
 

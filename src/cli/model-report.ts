@@ -136,6 +136,7 @@ function findingLines(
   return [
     `Discovered "${property.name}" ${kind} Path[${path.steps.length}]:`,
     ...path.steps.map(({ action }) => `- ${model.describeAction(action)}`),
+    ...(kind === 'counterexample' ? [`Fingerprint path: ${fingerprintsOf(model, path).join('/')}`] : []),
   ];
 }
 

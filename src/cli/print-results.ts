@@ -120,8 +120,7 @@ function swarmNotes(swarm: SwarmResult): Note[] {
     notes.push(['not tested', `${formatList(swarm.skippedScenarios)}, because --rate or --time-limit is set`]);
   }
   notes.push(['operations', describeOutcomes(swarm.outcomes)]);
-  const remark =
-    status === exitStatus.valid ? '\nNone of these is an anomaly: each has an explanation, such as a fault.' : '';
+  const remark = status === exitStatus.valid ? '\nThese errors did not affect the verdict.' : '';
   notes.push(...errorNotes(swarm.errors).map(([label, text]): Note => [label, text + remark]));
 
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);

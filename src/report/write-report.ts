@@ -50,7 +50,7 @@ export async function writeReport(
   }
   const index = input.explanations.findIndex(({ cause }) => cause !== null);
   const cause = describeCause(input.explanations[index]);
-  return index > 0 ? `${cause} (this explains the ${run.results.findings[index]?.kind} finding)` : cause;
+  return index > 0 ? `(of the ${run.results.findings[index]?.kind} finding) ${cause}` : cause;
 }
 
 function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {

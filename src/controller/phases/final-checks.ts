@@ -31,6 +31,7 @@ async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: 
   let delayMs = firstDelayMs;
   let waitedMs = 0;
   while (!run.interrupt.requested) {
+    run.context.onWait?.(`the final check "${name}" to hold`);
     // Only an attempt that begins after the deadline proves that the system missed it.
     const isLast = deadline.isExpired();
     const outcome = await attempt(check, run.cluster, run.options.recoveryTimeoutMs);
@@ -38,7 +39,6 @@ async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: 
       return { name, ...outcome };
     }
 
-    run.context.onWait?.(`the final check "${name}" to hold`);
     await sleep(run.cluster.clock, delayMs);
     waitedMs += delayMs;
     delayMs = Math.min(maxPauseMsAfter(waitedMs), 2 * delayMs);

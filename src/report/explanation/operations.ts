@@ -102,9 +102,9 @@ function formatResult({ invocation, completion }: Pair): string {
     return isRead(invocation) ? logResult : `ok, ${logResult}`;
   }
 
-  // A result that only repeats the request says nothing.
-  const hasResult = value !== undefined && JSON.stringify(value) !== JSON.stringify(invocation.value);
-  if (!hasResult) {
+  // A result that only repeats the request says nothing, unless it is the null that a read found.
+  const isEcho = !isRead(invocation) && JSON.stringify(value) === JSON.stringify(invocation.value);
+  if (value === undefined || isEcho) {
     return 'ok';
   }
   return truncateText(
