@@ -87,22 +87,6 @@ export const logMutants: readonly Mutant[] = [
     scope: { ...elections, maxTerm: 3, heartbeats: 1, symmetry: false, initialCluster: conflicting },
   },
   {
-    name: 'heartbeat-promises-log',
-    summary: 'a heartbeat response acknowledges entries that are not durable yet',
-    protocol: mutant((state, event) => {
-      if (!receives(event, 'append-entries') || event.message.entries.length > 0) {
-        return null;
-      }
-      const { prevLogIndex } = event.message;
-      return withEffects(step(state, event), (effect) =>
-        effect.type === 'send' && effect.message.kind === 'append-accepted'
-          ? { ...effect, message: { ...effect.message, matchIndex: prevLogIndex } }
-          : effect,
-      );
-    }),
-    scope: { ...crashing, nodes: 2, members: 2, broadcasts: 1, heartbeats: 1 },
-  },
-  {
     name: 'vote-before-durable',
     summary: 'a vote is sent that the disk may still lose',
     protocol: mutant((state, event) => sendImmediately(step(state, event), 'vote')),
