@@ -18,8 +18,13 @@ const withDatabase = (database: string, code: string) => ({
 const endlessSql = `const client = new (require('pg').Client)('postgres://postgres@db/postgres');
   client.connect().then(() => client.query('do $$ begin loop end loop; end $$'));`;
 
+/** Blocks in real time. Once the simulation has begun, `Atomics.wait` is simulated. */
+const blocking = {
+  'system.ts': `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);\n${moduleOf('')}`,
+};
+
 it('does not abort a run that blocks under a debugger, as it does at a breakpoint', () =>
-  withService(onRequest('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);'), async (args) => {
+  withService(blocking, async (args) => {
     const { status, stderr } = await run(args, { ...shortTimeout, NODE_OPTIONS: '--inspect=127.0.0.1:0' });
     expect(status, stderr).toBe(0);
   }));
@@ -29,8 +34,8 @@ describe('a run is aborted with status 2', () => {
   it.each([
     ['busy-waits for the clock', onRequest('const end = Date.now() + 9; while (Date.now() < end);'), atLine],
     ['loops on microtasks', onRequest('(async () => { for (;;) await null; })();'), /n1 did not yield/],
-    ['waits in Atomics.wait', onRequest('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);'), atLine],
     ['backtracks in a regular expression', onRequest("/(a+)+$/.test('a'.repeat(99) + '!');"), atLine],
+    ['has a module that blocks', blocking, /did not yield/],
     ['has a client that spins', inClient('for (;;);'), /clients did not yield .* at \S+system.ts:3:/],
     ['has a module that spins', { 'system.ts': 'for (;;);' }, /did not yield .* at \S+system.ts:1:/],
     ['has a module that exits', { 'system.ts': 'process.exit(0);' }, /called process.exit at \S+system.ts:1:/],

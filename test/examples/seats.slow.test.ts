@@ -5,11 +5,17 @@ import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { needsPostgres } from '../support/needs.ts';
 import { specOf } from '../support/spec.ts';
 
-/** Slow links widen the windows between the statements of a booking. */
+/** Slow links widen the windows between the statements of a booking, and many kills hit one. */
 async function run(booking: string) {
   const system = await loadSystem(join(import.meta.dirname, '../../examples/services/seats/system.ts'));
   const load = { timeLimitMs: 4000, rate: 60, latencyUs: { link: [10_000, 20_000] } } as const;
-  const input = { backend: 'sim', system, systemOptions: { booking }, nemeses: ['kill:target=all'], ...load } as const;
+  const input = {
+    backend: 'sim',
+    system,
+    systemOptions: { booking },
+    nemeses: ['kill:target=all:every=1:for=0.2'],
+    ...load,
+  } as const;
   return (await simulateRun(specOf(input, 1), { system: system.definition })).results;
 }
 

@@ -24,4 +24,6 @@ export const removal: PlannedFault = {
   startNs: 700.5e6,
   stopNs: 1400e6,
 };
-export const run = runWith(removal, { bug: 'hasty-membership', workload: 'broadcast', seed: 1 });
+
+/** Fails only with a seed in which n1 is the leader when the removal begins. */
+export const run = runWith(removal, { bug: 'hasty-membership', workload: 'broadcast', seed: 2 });
