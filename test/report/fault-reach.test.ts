@@ -14,6 +14,7 @@ it('a rolling restart is drawn on the lanes of the nodes that it restarts', () =
     effective: true,
     leavesQuorum: true,
     hit: [],
+    evidence: [],
   };
   expect([...affectedNodes(fault, history)]).toEqual(['n2', 'n1']);
 });
