@@ -110,6 +110,12 @@ describe('calls on logs', () => {
     expect(texts.join('\n')).toMatchSnapshot();
   });
 
+  it('say that a read found null, although its request had that value too', () => {
+    const [pair] = clientPairs(historyOf([[{ process: 0, f: 'read', key: 'k', value: null }]]));
+    const anomaly = { kind: 'stale-read', sentence: '', operations: [], details: {} };
+    expect(responseStep(pair!, anomaly).text).toContain('read of k with null');
+  });
+
   it.each(['send', 'poll', 'update', 'events'])('are not confused with the %s of another workload', (f) => {
     const [pair] = clientPairs(historyOf([[{ process: 0, f, value: [1] }, { value: [2] }]]));
     expect(describeOperation(pair!)).toBe(`${f} [1] → [2]`);

@@ -103,7 +103,7 @@ function formatResult({ invocation, completion }: Pair): string {
   }
 
   // A result that only repeats the request says nothing, unless it is the null that a read found.
-  const isEcho = !isRead(invocation) && JSON.stringify(value) === JSON.stringify(invocation.value);
+  const isEcho = invocation.f !== 'read' && JSON.stringify(value) === JSON.stringify(invocation.value);
   if (value === undefined || isEcho) {
     return 'ok';
   }
