@@ -98,10 +98,10 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
   await expect.poll(() => logOf(2), { ...patiently, interval: 300 }).toContain(' invalid');
   await kubectl(`delete pod ${shardSelector(2)}`);
 
-  const { id, groups, summary, missingShards } = await recordOf(nightly, 1);
+  const { id, groups, warnings, missingShards } = await recordOf(nightly, 1);
   expect(groups.map(({ fingerprint }) => fingerprint)).toEqual(['raft: lost-ack']);
   expect(missingShards).toEqual([]);
-  expect(summary.match(/shard \S+ lost a pod/g)).toEqual(['shard 2/4 lost a pod']);
+  expect(warnings.join().match(/shard \S+ lost a pod/g)).toEqual(['shard 2/4 lost a pod']);
   expect(readdirSync(join(project, 'nightly-runs'))).toEqual([id, 'history.jsonl']);
   const folder = join(project, 'nightly-runs', id);
   expect(readFileSync(join(folder, 'index.html'), 'utf8').match(/<article class="failure"/g)).toHaveLength(1);
