@@ -1,8 +1,15 @@
 import { defineSystem } from 'raft-chaos';
 import etcd from '../../systems/etcd.ts';
 
-// The pods of etcd.yaml already have their command and environment, and cannot be replaced.
-const { command: _command, environment: _environment, actions: _actions, upgradeTo: _image, ...others } = etcd;
+// The pods of etcd.yaml have their number, command and environment, and cannot be replaced.
+const {
+  nodes: _nodes,
+  command: _command,
+  environment: _environment,
+  actions: _actions,
+  upgradeTo: _image,
+  ...others
+} = etcd;
 
 export default defineSystem({
   ...others,

@@ -125,7 +125,7 @@ describe('existing pods', () => {
         `${manifest.replace(/ {2}volumeClaimTemplates:\n.*\n.*\n/, '')}      volumes: [{ name: data, emptyDir: {} }]\n`,
     );
     const test = (nemesis: string) =>
-      startRun(`--workload set --nemesis ${nemesis}:target=all:at=5:for=1 --time-limit 25`).finished;
+      startRun(`--workload append --nemesis ${nemesis}:target=all:at=5:for=1 --time-limit 25`).finished;
     expect(await test('kill')).toMatchObject({ status: 0 });
     expect(await test('delete-pod')).toMatchObject({ status: 1 });
   });
