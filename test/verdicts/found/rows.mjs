@@ -393,6 +393,9 @@ export const rows = [
     workload: 'set',
     nodes: 3,
     correction: { wait: '1' },
+    unsafe:
+      '**Redis with `wait=1`** survives one isolated primary, but is not safe. Sentinel may promote a replica that lacks a write for which another replica had vouched, ' +
+      'as [the documentation of `WAIT`](https://redis.io/docs/latest/commands/wait/) warns.',
     settings: cutOffLeader,
   },
   {
