@@ -111,9 +111,9 @@ describe('calls on logs', () => {
   });
 
   it('say that a read found null, although its request had that value too', () => {
-    const [pair] = clientPairs(historyOf([[{ process: 0, f: 'read', key: 'k', value: null }]]));
+    const [pair] = clientPairs(historyOf([[{ process: 0, f: 'read', value: null }]]));
     const anomaly = { kind: 'stale-read', sentence: '', operations: [], details: {} };
-    expect(responseStep(pair!, anomaly).text).toContain('read of k with null');
+    expect(responseStep(pair!, anomaly).text).toContain('client 0: null');
   });
 
   it.each(['send', 'poll', 'update', 'events'])('are not confused with the %s of another workload', (f) => {
