@@ -82,7 +82,7 @@ export interface StoredRunRequest extends Definitions {
 export interface RunProgress {
   readonly phase: Phase;
   readonly detail: string;
-  /** What the phase waits for, such as `n2 to catch up`. Empty if it does not say. */
+  /** The phase waits for this, such as `n2 to catch up`. Empty if it does not say. */
   readonly waitingFor: string;
   readonly elapsedMs: number;
   readonly counts: OperationCounts;
