@@ -659,6 +659,12 @@ export interface SimulatedClients {
    * instead of serving HTTP.
    */
   readonly http: RequestClient | null;
+  /**
+   * The clock of the code that is running: that of the clients' machine in a function of `system`,
+   * and otherwise the harness's. Only in events of the former are `Date.now` and `Math.random`
+   * simulated.
+   */
+  callerClock(): Clock;
 }
 
 /** How long a SQL write waits, and whether it does so before it runs or before it commits. */

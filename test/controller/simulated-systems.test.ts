@@ -59,6 +59,32 @@ it('a simulated function has its own clock, random numbers and exit', async () =
   });
 });
 
+it.each([
+  ['a program', "program: './server.cjs'"],
+  [
+    'a simulated function',
+    `simulate: ({ server, clock }) => clock.promise((ready) =>
+      server.serve({ host: '0.0.0.0', port: 80 }, (_, respond) => respond({ status: 200, body: 1 }), ready))`,
+  ],
+])('the clients of %s keep their clock and random numbers after a response', async (_, node) => {
+  const files = {
+    'server.cjs': "require('http').createServer((_, response) => response.end('1')).listen(80);",
+    'system.mjs': `
+      const generate = (node, path) => node.get(path).then(() => [Date.now(), Math.random()].join());
+      export default {
+        name: 'ids', port: 80, nodes: 1, ${node},
+        clients: { 'unique-ids': (node) => ({ generate: async () => [await generate(node, '/'), await generate(node, '/status')].join() }) },
+      };`,
+  };
+  await withProgramFiles(files, async (folder) => {
+    const system = await loadSystem(join(folder, 'system.mjs'));
+    const simulate = () => simulated(system, 1, { nodeCount: 1, timeLimitMs: 1000, nemeses: [] });
+    const first = await simulate();
+    expect(first.results.valid, first.results.summary).toBe(true);
+    expect((await simulate()).historySha256).toBe(first.historySha256);
+  });
+});
+
 it('detects that a restarted Node.js service has recovered', async () => {
   const overrides = { nemeses: ['restart:every=0.5'], timeLimitMs: 1500, rate: 5 };
   const history = JSON.stringify((await simulated(await loadSystem(gossip), 1, overrides)).operations);

@@ -29,6 +29,7 @@ import {
   isService,
   isSupervised,
   programOf,
+  type SimulatedClients,
   type SimulatedMachine,
   type SystemDefinition,
   workersOf,
@@ -165,6 +166,8 @@ export class SimCluster implements Cluster {
   #client: RequestClient | null = null;
   /** The client that sends status requests to the nodes. */
   #statusClient: RequestClient | null = null;
+  /** Null for the built-in node, whose clients are part of the harness. */
+  #callerClock: SimulatedClients['callerClock'] | null = null;
   readonly #reachedStates = new Set<string>();
   readonly #warnings = new Set<string>();
   readonly #dumps = new Map<string, object>();
@@ -286,10 +289,16 @@ export class SimCluster implements Cluster {
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
     const client = request.path === '/status' ? this.#statusClient : this.#client;
     if (client !== null) {
-      client.call(this.clientAddress(node), request, timeoutMs, done);
+      client.call(this.clientAddress(node), request, timeoutMs, this.#bindToCaller(done));
     } else {
       this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
     }
+  }
+
+  /** Code that awaits a response must resume where it sent the request, or it would change clocks. */
+  #bindToCaller(done: Callback<ApiResponse>): Callback<ApiResponse> {
+    const clock = this.#callerClock?.();
+    return clock === undefined ? done : (outcome) => clock.soon(() => done(outcome));
   }
 
   async healAll(): Promise<void> {
@@ -619,8 +628,9 @@ export class SimCluster implements Cluster {
     };
 
     const staysConnected = createDisconnectPolicy(() => this.#onRequestTimeout());
-    const { system, http } = await simulateClients(machine, this.clock, staysConnected);
+    const { system, http, callerClock } = await simulateClients(machine, this.clock, staysConnected);
     this.system = system;
+    this.#callerClock = callerClock;
     if (http !== null) {
       this.#client = http;
       this.#statusClient = http;

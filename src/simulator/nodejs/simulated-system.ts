@@ -21,6 +21,7 @@ import { resolveNodeField } from '../../system/node-config.ts';
 import { prepareProgram, programEnvironment, programFolder } from '../../system/program.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
 import { runInRealTime } from '../databases/real-time.ts';
+import { isCurrentProcess } from './current.ts';
 import { Program } from './program.ts';
 import { provideFiles, validateEnvironment } from './program-settings.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -200,6 +201,7 @@ async function startClients(
   return {
     system: { ...definition, ...bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)) },
     http: definition.program === undefined ? null : createHttpClient(program, clock, staysConnected),
+    callerClock: () => (isCurrentProcess(program.process) ? machine.clock : clock),
   };
 }
 
@@ -274,10 +276,7 @@ function bindMethods<Methods extends object>(methods: Methods, run: RunInProcess
 function createHttpClient(program: Program, clock: Clock, staysConnected: () => boolean): RequestClient {
   const client = httpRequestClient(clock, program.builtin('http') as object, staysConnected);
   return {
-    call: (address, request, timeoutMs, done) => {
-      const onResponse: typeof done = (outcome) => clock.soon(() => done(outcome));
-      program.process.schedule(0, () => client.call(address, request, timeoutMs, onResponse));
-    },
+    call: (...args) => void program.process.schedule(0, () => client.call(...args)),
     close: () => void program.process.schedule(0, () => client.close()),
   };
 }

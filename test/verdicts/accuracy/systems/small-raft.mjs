@@ -32,7 +32,7 @@ export default defineSystem({
   status: async (node, { options }) => {
     const status = await node.get('/status');
     if (options.style === 'bad-two-leaders') {
-      return { isLeader: true, term: 1, commitIndex: 1e6 - status.commitIndex };
+      return { isLeader: true, term: 1, commitIndex: 2e12 - Date.now() };
     }
     const { isLeader } = previousStatus.get(node.name) ?? status;
     previousStatus.set(node.name, status);
