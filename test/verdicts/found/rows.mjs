@@ -208,7 +208,9 @@ export const rows = [
     name: 'nats-kills',
     system: 'NATS 2.10.20',
     anomaly: 'After all servers were killed, the stream is gone with all its messages.',
-    kinds: lost,
+    // The module's reads may lag, so only a final read proves a loss. But a node that takes no writes
+    // gets no final reads.
+    kinds: ['no-recovery'],
     report: 'https://github.com/nats-io/nats-server/issues/6888',
     standing: 'bug',
     module: 'systems/nats.ts',
