@@ -661,8 +661,7 @@ export interface SimulatedClients {
   readonly http: RequestClient | null;
   /**
    * The clock of the code that is running: that of the clients' machine in a function of `system`,
-   * and otherwise the harness's. Only in events of the former are `Date.now` and `Math.random`
-   * simulated.
+   * and otherwise the harness's. Only in events of the former is `Date.now` virtual.
    */
   callerClock(): Clock;
 }

@@ -66,14 +66,15 @@ it.each([
     `simulate: ({ server, clock }) => clock.promise((ready) =>
       server.serve({ host: '0.0.0.0', port: 80 }, (_, respond) => respond({ status: 200, body: 1 }), ready))`,
   ],
-])('the clients of %s keep their clock and random numbers after a response', async (_, node) => {
+])('the clients of %s keep their virtual clock after a response', async (_, node) => {
   const files = {
     'server.cjs': "require('http').createServer((_, response) => response.end('1')).listen(80);",
     'system.mjs': `
-      const generate = (node, path) => node.get(path).then(() => [Date.now(), Math.random()].join());
+      let last = 0;
+      const timeAfter = (node, path) => node.get(path).then(() => Date.now());
       export default {
         name: 'ids', port: 80, nodes: 1, ${node},
-        clients: { 'unique-ids': (node) => ({ generate: async () => [await generate(node, '/'), await generate(node, '/status')].join() }) },
+        clients: { 'unique-ids': (node) => ({ generate: async () => [++last, await timeAfter(node, '/'), await timeAfter(node, '/status')].join() }) },
       };`,
   };
   await withProgramFiles(files, async (folder) => {
