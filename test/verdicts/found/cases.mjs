@@ -56,9 +56,13 @@ function packagesOf({ module, simulations }) {
 /**
  * Returns the command for one part of a row, without a seed. `bug` and `control` have the row's
  * settings, and `default` and `defaultControl` have none. The two controls differ from the others
- * only by the system's options.
+ * only by the system's options, unless the row has `controlSettings`.
  */
 export function commandOf(row, part) {
+  if (part === 'control' && row.controlSettings !== undefined) {
+    return commandOf({ ...row, settings: row.controlSettings }, 'bug');
+  }
+
   const isDefault = part.startsWith('default');
   const options = { ...row.options, ...(/control/i.test(part) ? row.correction : {}) };
   const simulations = isDefault ? defaultRuns : row.simulations;

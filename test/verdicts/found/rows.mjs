@@ -13,6 +13,9 @@
 //   correction   the options by which the control differs
 //   unsafe       a paragraph on why the control fails some default runs, if it does
 //   settings     the faults and the load, which default runs do not get
+//   controlSettings
+//                for a fault that the correction makes impossible: the control gets these in place
+//                of `settings`, and only its default runs get the correction
 //   scenario     the seed of the default run that is tried first, 1 to 5; without settings, that
 //                run is the row's command
 //   isKeptApart  the row was added after the scenarios were made, and neither they nor its module
@@ -256,11 +259,14 @@ export const rows = [
     draft: 'kafka.md',
     discovery:
       "**Kafka.** The first default run with actions found it. Kafka's error message foresees this state, but attributes it to a failed disk. " +
-      "We could not search Kafka's own tracker. The module had two log directories then, and now has one by default.",
+      "We could not search Kafka's own tracker. The module had two log directories then, and now has one by default. " +
+      'The control kills the broker just after the rename. Our first control had one directory, and was unknown in two runs, because it never renames.',
     options: { disks: '2' },
     correction: { disks: '1' },
     settings:
       '--nemesis action:name=rebalance:fault=kill:before=rename*-delete:at=4:for=1 --time-limit 15 --final-restart none',
+    controlSettings:
+      '--nemesis action:name=rebalance:fault=kill:after=rename*-delete:at=4:for=1 --time-limit 15 --final-restart none',
     scenario: 2,
   },
   {
