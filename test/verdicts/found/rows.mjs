@@ -37,6 +37,12 @@ const kafka = {
   workload: 'log',
   kinds: lost,
 };
+const natsLoss = {
+  kinds: ['lost', 'no-recovery'],
+  discovery:
+    "**NATS's lost stream** shows as `no-recovery`, with reads that return nothing. Its reads may lag, so only a final read would prove a loss, and a node that takes no writes gets none. " +
+    'The row first expected only `lost`, which none of its three runs reported.',
+};
 const notes = {
   module: 'examples/services/notes/system.ts',
   workload: 'examples/services/notes/workload.ts',
@@ -211,9 +217,7 @@ export const rows = [
     name: 'nats-kills',
     system: 'NATS 2.10.20',
     anomaly: 'After all servers were killed, the stream is gone with all its messages.',
-    // The module's reads may lag, so only a final read proves a loss. But a node that takes no writes
-    // gets no final reads.
-    kinds: ['no-recovery'],
+    ...natsLoss,
     report: 'https://github.com/nats-io/nats-server/issues/6888',
     standing: 'bug',
     module: 'systems/nats.ts',
@@ -227,7 +231,7 @@ export const rows = [
     name: 'nats-power',
     system: 'NATS 2.12.1',
     anomaly: 'By default it syncs every two minutes, so a power cut loses messages that it acknowledged as persisted.',
-    kinds: lost,
+    ...natsLoss,
     report: 'https://github.com/nats-io/nats-server/issues/7564',
     standing: 'unsafe default',
     module: 'systems/nats.ts',
