@@ -295,7 +295,7 @@ export class SimCluster implements Cluster {
     }
   }
 
-  /** Code that awaits a response must resume where it sent the request, or it would change clocks. */
+  /** Code that awaits a response must resume where it sent the request, to keep its clock. */
   #bindToCaller(done: Callback<ApiResponse>): Callback<ApiResponse> {
     const clock = this.#callerClock?.();
     return clock === undefined ? done : (outcome) => clock.soon(() => done(outcome));
