@@ -135,7 +135,7 @@ export class Log {
       const id = `${position} ${witness.reader ?? ''}`;
       if (!known.has(id)) {
         known.add(id);
-        addToList(this.conflicts, position, { entry, position, ...witness });
+        addToList(this.conflicts, position, claimBy(witness, entry, position));
       }
     }
   }
@@ -214,9 +214,14 @@ export function claimsOf(entry: Entry): Claim[] {
     claims.push({ entry, position, index: acknowledged, node: acknowledgedBy, reader: undefined });
   }
   if (delivery !== undefined) {
-    claims.push({ ...delivery, entry, position });
+    claims.push(claimBy(delivery, entry, position));
   }
   return claims;
+}
+
+/** A reader that diverges makes a claim for each later position, and spread syntax is slow. */
+function claimBy({ index, node, reader }: Witness, entry: Entry, position: number): Claim {
+  return { entry, position, index, node, reader };
 }
 
 /** Whether the entry may be in the log, although no response shows it there. */
