@@ -6,6 +6,9 @@ import { notSentCode } from '../checker/health/unsent.ts';
 import type { ClientFactory, ClusterInfo } from './definition.ts';
 import { clientExitedCode, NotLeader, Refused, startingClients, type TestedNode } from './tested-node.ts';
 
+/** The results of `clientProgram`, whose real processes cannot reach simulated nodes. */
+export const clientPrograms = new WeakSet<ClientFactory<object>>();
+
 /**
  * Adapts a client written in any language. The client is a program that reads operations from stdin
  * and writes responses to stdout, one JSON line each (docs/guides/client-programs.md). `command`
@@ -14,7 +17,7 @@ import { clientExitedCode, NotLeader, Refused, startingClients, type TestedNode 
 export function clientProgram<Client extends object>(
   command: (node: TestedNode, cluster: ClusterInfo) => readonly string[],
 ): ClientFactory<Client> {
-  return async (node, cluster) => {
+  const open: ClientFactory<Client> = async (node, cluster) => {
     const program = new ClientProcess(command(node, cluster));
     startingClients.add(node);
     const operations = await program.operations().finally(() => startingClients.delete(node));
@@ -23,6 +26,8 @@ export function clientProgram<Client extends object>(
     // because the workload validates every result at run time.
     return { ...Object.fromEntries(methods), close: () => program.close() } as Client;
   };
+  clientPrograms.add(open);
+  return open;
 }
 
 interface PendingRead {

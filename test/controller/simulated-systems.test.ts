@@ -4,6 +4,8 @@ import { expect, it } from 'vitest';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { simulatedSystem } from '../../src/simulator/nodejs/simulated-system.ts';
+import { clientProgram } from '../../src/system/client-program.ts';
+import type { RegisterClient } from '../../src/system/typed-clients.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
@@ -84,6 +86,13 @@ it.each([
     expect(first.results.valid, first.results.summary).toBe(true);
     expect((await simulate()).historySha256).toBe(first.historySha256);
   });
+});
+
+it('refuses a client program, which could not reach the simulated nodes', async () => {
+  const system = await loadSystem(gossip);
+  const clients = { register: clientProgram<RegisterClient>(() => ['python3', 'client.py']) };
+  const withProgram = { ...system, definition: { ...system.definition, clients } };
+  await expect(async () => simulated(withProgram, 1, {})).rejects.toThrow('its client is a clientProgram');
 });
 
 it('detects that a restarted Node.js service has recovered', async () => {

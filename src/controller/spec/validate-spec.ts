@@ -9,6 +9,7 @@ import type { NemesisKind } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
 import { createNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
+import { clientPrograms } from '../../system/client-program.ts';
 import { type SystemDefinition, suggestBackend } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
@@ -29,12 +30,17 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const label = systemFlag(spec);
 
   validateWorkloadOptions(workload, spec.workload.options);
-  if (clientOpener(workload, system) === undefined) {
+  const openClient = clientOpener(workload, system);
+  if (openClient === undefined) {
     const names = supportedWorkloads(system).map(({ name }) => name);
     throw usageError(
       `${label} has no client for --workload ${workload.name}`,
       `It has one for ${names.join(' and ')}.`,
     );
+  }
+  if (backend === 'sim' && clientPrograms.has(openClient)) {
+    const message = `${label} cannot be simulated with --workload ${workload.name}: its client is a clientProgram`;
+    throw new UsageError('wrong-backend', message, { remedy: 'Use --backend docker, or a client in JavaScript.' });
   }
   if (concurrency > maxClients) {
     throw usageError(`--concurrency: ${concurrency} clients are too many`, `Use at most ${maxClients}.`);
