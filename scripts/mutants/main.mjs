@@ -11,8 +11,8 @@ import { writeMechanical, writeMistakes } from './page.mjs';
 import { mistakes, root } from './planted.mjs';
 import { mutantOf } from './switches.mjs';
 
-/** No swarm has reached the situation that these need. The page says so too. */
-const knownMisses = ['configurations-compared-by-index'];
+/** Swarms rarely or never reach the situation that these need. The page says so too. */
+const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all', 'stop-picks-longest-log'];
 
 const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
 const product = { root, swarm, loadCode };

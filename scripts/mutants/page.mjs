@@ -22,7 +22,8 @@ The figures approximate a separate swarm for each mutant, which would take hours
 
 ## Hand-written mistakes
 
-Realistic mistakes, most of them known from public reports of other implementations. The command fails if a swarm misses one, except \`configurations-compared-by-index\`: no swarm has found that yet, and only a test in \`test/raft/members.test.ts\` covers it.
+Realistic mistakes, most of them known from public reports of other implementations. The command fails if a swarm misses one, with three exceptions.
+Only some swarms find \`slow-leader-takes-all\` and \`stop-picks-longest-log\` within the budget. None has found \`configurations-compared-by-index\`, which only a test in \`test/raft/members.test.ts\` covers.
 `;
 const mechanicalHeading = '\n## Mechanical mutants\n';
 
