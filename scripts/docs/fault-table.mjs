@@ -22,7 +22,7 @@ import { withDriverErrors } from '../../dist/system/driver-errors.js';
 
 const root = join(import.meta.dirname, '../..');
 const systems = {
-  etcd: { workload: 'set' },
+  etcd: { workload: 'register' },
   redis: { workload: 'set', systemOptions: { appendfsync: 'always' } },
   postgres: { workload: 'append' },
   mongodb: { workload: 'set', systemOptions: { write: 'majority' } },
