@@ -22,6 +22,8 @@ export default defineSystem({
     fence: { summary: 'whether a write checks that its lock is still held', default: 'no', values: ['no', 'yes'] },
   },
   environment: (_, { options }) => ({ FENCE: options.fence }),
+  // Requests compete for a lock, so one may run out of attempts without any fault.
+  expectedErrors: [/Exceeded 20 attempts to lock/],
   survives: ['pause', 'partition'],
   clients: {
     set: (node) => ({
