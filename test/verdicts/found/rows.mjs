@@ -524,6 +524,8 @@ export const rows = [
     anomaly: 'After a partition, a node commits its own entry in place of an acknowledged one.',
     kinds: lost,
     module: 'examples/rafts/liferaft/system.ts',
+    // Some default runs have a single node, which liferaft never elects.
+    nodes: 3,
     workload: 'set',
     correction: { log: 'raft-chaos' },
     settings: shortLoad,
@@ -549,10 +551,13 @@ export const rows = [
     system: 'graphile-worker 0.18.0',
     anomaly: 'A connection reset while a job is completed is an unhandled rejection, which ends the process.',
     kinds: ['node-crash'],
+    discovery:
+      "**graphile-worker's control** first batched completions, and replaced a runner that had stopped. A later measurement found it invalid, because of [a second bug](found/npm.md#graphile-worker-at-its-start), which has no row. " +
+      'Two attempts to repair it failed too: a runner crashed or hung while it stopped. The control now ignores unhandled rejections, and works around the second bug.',
     module: 'test/verdicts/npm-bugs/graphile-newest.mjs',
     workload: 'requests',
     options: { lib: 'newest' },
-    correction: { lib: 'batched' },
+    correction: { lib: 'guarded' },
   },
   {
     ...resets('cut-responses', 'db'),
@@ -588,6 +593,8 @@ export const rows = [
     system: '@dbos-inc/dbos-sdk 5.3.0',
     anomaly: 'Nodes that launch together on an empty database race in their migrations, and a launch fails.',
     kinds: ['node-crash'],
+    discovery:
+      "**DBOS's third run**, with `--seed 5`, is not counted: in one of its simulations the same race keeps the cluster from starting, which gives no verdict. The suite reports that as a harness failure.",
     module: 'test/verdicts/npm-bugs/dbos.mjs',
     workload: 'set',
     correction: { lib: 'locked' },

@@ -1,7 +1,7 @@
 import { defineSystem } from 'raft-chaos';
 import graphile from './graphile.mjs';
 
-// For `lib=newest` and `lib=batched`. Without a supervisor, a crash is an anomaly.
+// For `lib=newest` and `lib=guarded`. Without a supervisor, a crash is an anomaly.
 const { restart: _restart, ...unsupervised } = graphile;
 
 export default defineSystem({ ...unsupervised, program: './services/graphile-newest.js' });
