@@ -185,9 +185,9 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         await untilResponds(cluster, node);
         await untilDelivered(cluster, node, [`1 at call ${call}`]);
       }
-      // After a restart a node also records the boots of its peers in its identity file.
+      // The call may be for any file: a node also takes snapshots, and records its peers' boots.
       for (const call of cut) {
-        expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|durable|data$)/);
+        expect(call).toMatch(/^(write|truncate|fdatasync|sync-directory|rename|remove) of \S*data/);
       }
       expect(await power.cutBeforeCall(node, 1_000_000, 10)).toBeNull();
       await cluster.restart(node);
