@@ -50,7 +50,7 @@ export function runCommand({ command, packages }, seed, runsDir) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [...process.execArgv, ...args], options);
   const valid = verdictByExitStatus[status];
   const result = valid === undefined || stdout === '' ? undefined : JSON.parse(stdout);
-  if (result === undefined || result.error || result.failed > 0) {
+  if (result === undefined || result.error || result.failed > failedStartsOf(result).length) {
     throw new Error(`status ${status}: ${(stdout + stderr).replace(/\s+/g, ' ').slice(-600)}`);
   }
 
@@ -65,6 +65,15 @@ export function runCommand({ command, packages }, seed, runsDir) {
     simulations: result.completed,
     folder: runs[0]?.folder ?? undefined,
   };
+}
+
+/**
+ * The runs of a swarm in which the bug made every node exit at its start. The harness cannot tell
+ * that from a wrong system definition, and gives no verdict. Here, an invalid run of the same swarm
+ * shows that the definition works.
+ */
+function failedStartsOf({ invalid, notValid = [] }) {
+  return invalid > 0 ? notValid.filter(({ valid, summary }) => valid === null && / did not start: /.test(summary)) : [];
 }
 
 function installPackages({ folder, runsScripts = false }) {

@@ -594,7 +594,7 @@ export const rows = [
     anomaly: 'Nodes that launch together on an empty database race in their migrations, and a launch fails.',
     kinds: ['node-crash'],
     discovery:
-      "**DBOS's third run**, with `--seed 5`, is not counted: in one of its simulations the same race keeps the cluster from starting, which gives no verdict. The suite reports that as a harness failure.",
+      "**DBOS's race** can make all three nodes exit, as it does with seed 6. Such a simulation has no verdict, because a wrong system definition looks the same.",
     module: 'test/verdicts/npm-bugs/dbos.mjs',
     workload: 'set',
     correction: { lib: 'locked' },
