@@ -108,7 +108,7 @@ function describeRestarts(crashes: readonly NodeCrashValue[]): string {
 function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]): string | null {
   const { node, cause, exitCode, restart } = value;
   if (cause === 'liveness-probe' && !followsFault(history, time)) {
-    return `${node} exited with code ${exitCode} or failed a probe, although there was no fault`;
+    return `${node} ${describeExit(exitCode)} or failed a probe, although there was no fault`;
   }
   const externalCause = externalCauseOf(value);
   return restart === undefined && externalCause !== null ? `${node} was killed externally: ${externalCause}` : null;
@@ -171,12 +171,16 @@ export function describeCrash({ node, cause, exitCode, output }: NodeCrashValue)
   }
   if (cause === 'liveness-probe') {
     const guess = 'probably because the kubelet stopped it after a failed probe';
-    return `The process of ${node} exited with code ${exitCode}, ${guess}.`;
+    return `The process of ${node} ${describeExit(exitCode)}, ${guess}.`;
   }
   const code = exitCode === null ? '' : ` with exit code ${exitCode}`;
   const line = lastOutputLine(output);
   const lastWords = line === null ? '. It printed nothing' : `: ${line}`;
   return `The process of ${node} crashed${code}${lastWords}.`;
+}
+
+function describeExit(exitCode: number | null): string {
+  return exitCode === null ? 'exited' : `exited with code ${exitCode}`;
 }
 
 function describeOrigin({ source, connection }: CrashOrigin): string {

@@ -7,7 +7,6 @@ import type { CommandResult } from '../../system/tested-node.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { NodeSignal } from '../agent/protocol.ts';
 import { type NodeObservation, terminationGraceMs } from '../cluster.ts';
-import { killedExitCode } from '../containers/lifecycle.ts';
 import { copyData, writeLogs } from '../containers/node-files.ts';
 import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
@@ -23,11 +22,6 @@ const dnsTimeoutMs = 35_000;
 const copyTimeoutMs = 300_000;
 /** How many of the last lines of output are searched for the cause of an exit. */
 const maxSearchedLines = 20_000;
-/**
- * The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM,
- * and by SIGKILL.
- */
-const stoppedExitCodes = [0, 143, killedExitCode];
 
 /**
  * A node's process in a Kubernetes pod. The harness can end it, but the kubelet decides when it
@@ -158,24 +152,12 @@ export class ContainerProcess implements PodProcess {
     return matchingLine ?? lastLines(output);
   }
 
-  /**
-   * Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So
-   * a probe is suspected by the exit code.
-   */
   async killCause(): Promise<ExitCause | null> {
-    const { lastTermination } = this.#pod;
-    if (lastTermination === undefined) {
-      return null;
+    const { lastTermination, isProbeSuspected, options } = this.#pod;
+    if (lastTermination?.reason === 'OOMKilled') {
+      return options.container.resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
     }
-    const { reason, containerID, exitCode } = lastTermination;
-    const { resources, livenessProbe, startupProbe } = this.#pod.options.container;
-    if (reason === 'OOMKilled') {
-      return resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
-    }
-
-    const hadPassedStartup = this.#pod.startedIds.has(containerID);
-    const probe = hadPassedStartup ? livenessProbe : (startupProbe ?? livenessProbe);
-    return probe !== undefined && stoppedExitCodes.includes(exitCode) ? 'liveness-probe' : null;
+    return isProbeSuspected ? 'liveness-probe' : null;
   }
 
   async collect(directory: string, { keep, originMs }: CollectOptions): Promise<void> {

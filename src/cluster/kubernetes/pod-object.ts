@@ -50,6 +50,7 @@ export interface ContainerStatus {
   readonly name: string;
   /** Changes with every restart. */
   readonly containerID?: string;
+  readonly restartCount: number;
   /** Whether the startup probe has passed. */
   readonly started?: boolean;
   readonly state: ContainerState;

@@ -31,6 +31,12 @@ export interface TrackerOptions extends AgentContext {
   readonly onNetworkChange: () => void;
 }
 
+interface RunningContainer {
+  readonly containerId: string;
+  readonly uid: string;
+  readonly restartCount: number;
+}
+
 /** How long the kubelet may take to report an exit. */
 export const statusTimeoutMs = 30_000;
 /** Output is fetched before the kubelet can rotate it away. */
@@ -39,6 +45,11 @@ const logIntervalMs = 20_000;
 const longAgo = new Date(1000);
 /** Stands for the UID while no pod has the name. */
 const noPodUid = '';
+/**
+ * The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM,
+ * and by SIGKILL.
+ */
+const stoppedExitCodes = [0, 143, killedExitCode];
 /** The codes with which a request may fail because the agent or its target has just died. */
 const agentDeathCodes = new Set<string | undefined>(['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed']);
 
@@ -53,14 +64,16 @@ export class PodTracker implements AgentLink {
   readonly agents = new Map<AgentRole['kind'], EphemeralAgent>();
   address = noAddress;
   lastTermination: Termination | undefined;
-  /** The containers that have passed their startup probe. */
-  readonly startedIds = new Set<string | undefined>();
+  /** Whether a failed probe explains the last exit. */
+  isProbeSuspected = false;
   /** The UID of the pod that the harness has deleted last. */
   deletedUid: string | null = null;
+  /** The containers that have passed their startup probe. */
+  readonly #startedIds = new Set<string | undefined>();
   /** The containers whose exits have been handled. */
   readonly #exitedIds = new Set<string>();
   readonly #logTimer: NodeJS.Timeout;
-  #running: { readonly containerId: string; readonly uid: string } | null = null;
+  #running: RunningContainer | null = null;
   #uid: string | undefined;
   #isClosed = false;
 
@@ -179,7 +192,7 @@ export class PodTracker implements AgentLink {
     const runningId = status?.state.running ? status.containerID : undefined;
     this.#setRunning(runningId, uid);
     if (status?.started) {
-      this.startedIds.add(status.containerID);
+      this.#startedIds.add(status.containerID);
     }
   }
 
@@ -234,7 +247,7 @@ export class PodTracker implements AgentLink {
     if (containerId === undefined || this.#exitedIds.has(containerId)) {
       return;
     }
-    this.#running = { containerId, uid };
+    this.#running = { containerId, uid, restartCount: this.status?.restartCount ?? 0 };
     this.lifecycle.markStarted();
     this.options.onStart();
   }
@@ -251,9 +264,11 @@ export class PodTracker implements AgentLink {
     const exitRequested = lifecycle.exitRequested || this.#running.uid === this.deletedUid;
     // Without a report, the exit code is known only if the harness has killed the process.
     const exitCode = termination?.exitCode ?? (kill === null ? null : killedExitCode);
+    this.isProbeSuspected = this.#suspectsProbe(this.#running, termination);
     // The runtime reports these reasons if its machine has restarted, or if it could not start the
     // process.
-    const isLost = termination === undefined || /Unknown|StartError/.test(termination.reason ?? '');
+    const isLost =
+      termination === undefined ? !this.isProbeSuspected : /Unknown|StartError/.test(termination.reason ?? '');
 
     this.#exitedIds.add(this.#running.containerId);
     this.#running = null;
@@ -272,6 +287,26 @@ export class PodTracker implements AgentLink {
       kill,
       signalled,
     });
+  }
+
+  /**
+   * Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So
+   * a probe is suspected by how the container has ended.
+   */
+  #suspectsProbe({ containerId, uid, restartCount }: RunningContainer, termination: Termination | undefined): boolean {
+    const { livenessProbe, startupProbe } = this.options.container;
+    const probe = this.#startedIds.has(containerId) ? livenessProbe : (startupProbe ?? livenessProbe);
+    if (probe === undefined) {
+      return false;
+    }
+    if (termination !== undefined) {
+      return stoppedExitCodes.includes(termination.exitCode);
+    }
+
+    // The kubelet reports a crash before it restarts the container. After a failed probe it stops
+    // and restarts in one step, and its garbage collector may remove the old container meanwhile.
+    // Then that exit is never reported.
+    return this.object?.metadata.uid === uid && this.status?.restartCount === restartCount + 1;
   }
 
   #noAgentError(): ChaosError {
