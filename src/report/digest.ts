@@ -206,7 +206,7 @@ function nextCommand({ options, command }: RunData['test'], untestedKinds: reado
     system.module !== null && `--system ${shellQuote(system.module)}`,
     keep('--workload') || (workload.module !== null && `--workload ${shellQuote(workload.module)}`),
     ...system.overridden.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
-    ...['--nodes', '--latency', '--kubernetes'].map(keep),
+    ...['--nodes', '--latency', '--kubernetes', '--config'].map(keep),
     ...['--op-timeout', '--recovery-timeout', '--quiet-time', '--final-restart'].map(keep),
     backend === 'sim' && '--backend sim',
     (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 8}`,

@@ -9,4 +9,5 @@ it('suggests a command for the same system and workload, with other faults and s
   expect(nextCommand).toMatch(/--workload register .*--nodes 3 --kubernetes kind\/test/);
   expect(nextCommand).not.toMatch(/--nemesis|--seed /);
   expect(after('--seed 1').nextCommand).not.toContain('--nodes');
+  expect(after('--seed 1 --config none').nextCommand).toContain('--config none');
 });
