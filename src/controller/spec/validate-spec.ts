@@ -40,7 +40,8 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   }
   if (backend === 'sim' && clientPrograms.has(openClient)) {
     const message = `${label} cannot be simulated with --workload ${workload.name}: its client is a clientProgram`;
-    throw new UsageError('wrong-backend', message, { remedy: 'Use --backend docker, or a client in JavaScript.' });
+    const remedy = `Name a --workload whose client is in JavaScript.${suggestBackend('docker', system)}`;
+    throw new UsageError('wrong-backend', message, { remedy });
   }
   if (concurrency > maxClients) {
     throw usageError(`--concurrency: ${concurrency} clients are too many`, `Use at most ${maxClients}.`);
