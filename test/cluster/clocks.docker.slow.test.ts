@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
@@ -103,6 +103,23 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await until('n1 answers', 20_000, () => ask(cluster, '/time'));
       expect(await expectCorrectWaits('/old')).toEqual({ started: 1, now: 1 });
     });
+  });
+
+  it('are never read as correct while the node executes a new program', async () => {
+    const executeItself = 'exec sh -c "$0" "$0"';
+    const command = () => ['sh', '-c', `node /server.cjs & ${executeItself}`, executeItself];
+    const options = { log, system: { ...system, command }, clockFaultsEnabled: true };
+    const cluster = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, options);
+    onTestFinished(() => cluster.stop());
+    await cluster.start();
+    await clocksOf(cluster).set('n1', { jumpMs: hourMs });
+
+    const readings: number[] = [];
+    await until('100 readings', 60_000, async () => {
+      const time = await clocksOf(cluster).read('n1');
+      return (time !== null && readings.push(hoursAhead(time.wallMs / 1000)) === 100) || null;
+    });
+    expect(new Set(readings)).toEqual(new Set([1]));
   });
 
   describe('of containers without the launcher', () => {

@@ -21,6 +21,7 @@ import { type AgentHandlers, type ClockShift, type ClockShifts, type NodeTime, u
 import { readSyscallNumbers } from './system-calls.ts';
 import {
   buildPatch,
+  copyVdso,
   findVdsoMapping,
   isExecutingPatchArea,
   isPatched,
@@ -143,7 +144,7 @@ export class NodeClocks {
   #unpatchedPids(): number[] {
     return this.#processes.pids().filter((pid) => {
       const mapping = findVdsoMapping(pid);
-      return mapping !== null && !isPatched(this.#vdso, mapping);
+      return mapping !== null && !isPatched(this.#vdso, readMemory(mapping, 0, mapping.length));
     });
   }
 
@@ -181,14 +182,13 @@ export class NodeClocks {
   /** Copies the clock functions of the node's main process into a helper, and calls them there. */
   async #readTime(): Promise<NodeTime | null> {
     const pid = (await this.#processes.inspect())?.pid;
-    const mapping = pid === undefined ? null : findVdsoMapping(pid);
-    if (mapping === null) {
+    const functions = pid === undefined ? null : copyVdso(pid);
+    if (functions === null) {
       return null;
     }
-    const functions = readMemory(mapping, 0, mapping.length);
-    // If the process has exited in the meantime, the copy may be incomplete and would crash the
-    // clock reader.
-    if (findVdsoMapping(mapping.pid)?.start !== mapping.start) {
+    // The helper patches a new program before its first instruction. Until then the process has the
+    // kernel's functions, whose time the node never sees.
+    if (this.#shifts !== null && this.#launcher.isStarted && !isPatched(this.#vdso, functions)) {
       return null;
     }
     this.#clockReader ??= startClockReader();

@@ -83,7 +83,8 @@ export interface AgentCalls {
    */
   clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; result: ClockShifts };
   /**
-   * Returns the time according to the node's clock functions, or null if the node is not running.
+   * Returns the time according to the node's clock functions. Null if the node is not running, or
+   * is between two programs.
    */
   time: { params: object; result: NodeTime | null };
   /** Fails if this machine cannot change the clocks of processes. */

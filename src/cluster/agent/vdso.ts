@@ -175,6 +175,24 @@ export function findVdsoMapping(pid: number): VdsoMapping | null {
 }
 
 /**
+ * Copies a process's vDSO. Returns null if the process is 32-bit, or if the copy may be incomplete
+ * because the process has exited or executed another program in the meantime.
+ */
+export function copyVdso(pid: number): Buffer | null {
+  const mapping = findVdsoMapping(pid);
+  if (mapping === null) {
+    return null;
+  }
+  const copy = readMemory(mapping, 0, mapping.length);
+  return isCurrent(mapping) ? copy : null;
+}
+
+/** A mapping ends when its process exits or executes another program. */
+function isCurrent({ pid, start }: VdsoMapping): boolean {
+  return findVdsoMapping(pid)?.start === start;
+}
+
+/**
  * Returns the patch that gives a process these clock shifts, in write order: first the code, then
  * the jumps to it.
  */
@@ -182,8 +200,9 @@ export function buildPatch({ code, freeOffset, jumps }: Vdso, shifts: ClockShift
   return [{ offset: freeOffset, bytes: Buffer.concat([encodeShifts(shifts), code.subarray(shiftsLength)]) }, ...jumps];
 }
 
-export function isPatched({ jumps }: Vdso, mapping: VdsoMapping): boolean {
-  return jumps.every(({ offset, bytes }) => readMemory(mapping, offset, bytes.length).equals(bytes));
+/** Whether a copy of a process's vDSO has the jumps to the replacement functions. */
+export function isPatched({ jumps }: Vdso, copy: Buffer): boolean {
+  return jumps.every(({ offset, bytes }) => copy.subarray(offset, offset + bytes.length).equals(bytes));
 }
 
 /**
@@ -219,27 +238,24 @@ function encodeShifts({ wall, monotonic }: ClockShifts): Buffer {
   return bytes;
 }
 
-export function readMemory({ pid, start }: VdsoMapping, offset: number, length: number): Buffer {
+export function readMemory(mapping: VdsoMapping, offset: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
-  withMemory(pid, 'r', (fd) => readSync(fd, bytes, 0, length, start + offset));
+  withMemory(mapping, 'r', (fd) => readSync(fd, bytes, 0, length, mapping.start + offset));
   return bytes;
 }
 
-export function writeMemory({ pid, start }: VdsoMapping, offset: number, bytes: Buffer): void {
-  withMemory(pid, 'r+', (fd) => writeSync(fd, bytes, 0, bytes.length, start + offset));
+export function writeMemory(mapping: VdsoMapping, offset: number, bytes: Buffer): void {
+  withMemory(mapping, 'r+', (fd) => writeSync(fd, bytes, 0, bytes.length, mapping.start + offset));
 }
 
-/**
- * Does nothing if the process has exited. Throws `no-clock-faults` if the kernel refuses the
- * access.
- */
-function withMemory(pid: number, flags: 'r' | 'r+', use: (fd: number) => number): void {
+/** Does nothing if the mapping has ended. Throws `no-clock-faults` if the kernel refuses access. */
+function withMemory(mapping: VdsoMapping, flags: 'r' | 'r+', use: (fd: number) => number): void {
   let fd: number | null = null;
   try {
-    fd = openSync(`/proc/${pid}/mem`, flags);
+    fd = openSync(`/proc/${mapping.pid}/mem`, flags);
     use(fd);
   } catch (cause) {
-    if (findVdsoMapping(pid) === null) {
+    if (!isCurrent(mapping)) {
       return;
     }
     throw new ChaosError(

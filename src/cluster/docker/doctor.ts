@@ -176,8 +176,8 @@ async function checkRawSocket(link: AgentLink, address: string): Promise<string>
 
 const testJumpMs = 3_600_000;
 
-/** How long the program of `waitAfterJumpScript` may take before it counts as hung. */
-const wakeupMs = 10_000;
+/** How long each step of `waitAfterJumpScript` may take before it counts as hung. */
+const outputTimeoutMs = 10_000;
 
 /**
  * A program that waits until its clock has jumped, and then sleeps with an absolute timeout at most
@@ -189,7 +189,8 @@ function waitAfterJumpScript(): string {
   const pollUntilJump = `select undef, undef, undef, 0.01 until time > ${jumpedS}`;
   // The 0 is CLOCK_REALTIME, and the last 1 is TIMER_ABSTIME.
   const sleepUntilNextSecond = 'clock_nanosleep(0, (time + 1) * 1e9, 1)';
-  return [flushEveryPrint, pollUntilJump, sleepUntilNextSecond, 'print "waited\\n"', 'sleep'].join('; ');
+  const print = (line: string): string => `print "${line}\\n"`;
+  return [flushEveryPrint, print('started'), pollUntilJump, sleepUntilNextSecond, print('waited'), 'sleep'].join('; ');
 }
 
 /**
@@ -197,6 +198,13 @@ function waitAfterJumpScript(): string {
  * timeouts still expire.
  */
 async function checkClockJump(link: AgentLink, container: Docker.Container): Promise<string> {
+  // The engine reports a container as started before its program runs.
+  if (!(await waitForOutput(container, 'started'))) {
+    throw new ChaosError('no-clock-faults', 'a program whose system calls are intercepted did not start', {
+      remedy: 'Run without the clock nemesis, or use --backend sim.',
+    });
+  }
+
   await link.request('clocks', { since: unshiftedClocks, change: { jumpMs: testJumpMs } });
   const time = await link.request('time', {});
   // A program that is not running has no time, and so fails this check.
@@ -208,16 +216,22 @@ async function checkClockJump(link: AgentLink, container: Docker.Container): Pro
     );
   }
 
-  const deadline = loadScaledDeadline(wakeupMs);
-  while ((await lastOutput(container)) !== 'waited') {
-    if (deadline.isExpired()) {
-      throw new ChaosError('no-clock-faults', 'a wait with an absolute timeout hung after a clock jump', {
-        remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
-      });
-    }
-    await sleep(50);
+  if (!(await waitForOutput(container, 'waited'))) {
+    throw new ChaosError('no-clock-faults', 'a wait with an absolute timeout hung after a clock jump', {
+      remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
+    });
   }
   return 'a one-hour clock jump was measured, and an absolute timeout expired on time';
+}
+
+/** Resolves to whether the container has printed `text` before the timeout. */
+async function waitForOutput(container: Docker.Container, text: string): Promise<boolean> {
+  for (const deadline = loadScaledDeadline(outputTimeoutMs); !deadline.isExpired(); await sleep(50)) {
+    if ((await lastOutput(container)).includes(text)) {
+      return true;
+    }
+  }
+  return false;
 }
 
 const writeTimeoutMs = 10_000;
