@@ -1,5 +1,6 @@
-// A test file's name says what it needs: `*.docker.*` a Docker engine, `*.slow.*` time, and
-// `*.kubernetes.*` the cluster of test/kubernetes/cluster.sh. See "Tests" in CONTRIBUTING.md.
+// A test file's name says what it needs: `*.docker.*` a Docker engine, `*.integration.*` and
+// `*.slow.*` time, and `*.kubernetes.*` the cluster of test/kubernetes/cluster.sh. See "Tests" in
+// CONTRIBUTING.md.
 import { availableParallelism } from 'node:os';
 import { dirname, relative, resolve } from 'node:path';
 import { configDefaults, defineConfig, type Plugin } from 'vitest/config';
@@ -8,8 +9,8 @@ import { scaled } from './test/support/scale.ts';
 import { v8Flags } from './test/support/v8-flags.ts';
 
 const docker = 'test/**/*.docker.test.ts';
-const slow = 'test/**/*.slow.test.ts';
-const dockerSlow = 'test/**/*.docker.slow.test.ts';
+const longTiers = ['integration', 'slow'];
+const filesOf = (suffix: string): string => `test/**/*.${suffix}.test.ts`;
 const kubernetes = 'test/**/*.kubernetes.test.ts';
 
 /** Tests that load nothing from dist/, so that they can run from source without a build. */
@@ -25,8 +26,8 @@ const pure = [
  */
 const model = 'test/model/**/*.test.ts';
 
-/** These get a process per file: they both search and fork, or they tamper with their process. */
-const isolated = ['test/cli/model-*.test.ts', 'test/simulator/nodejs/{fidelity,isolation}.test.ts'];
+/** These get a process per file, because they both search and fork. */
+const isolated = ['test/cli/model-*.test.ts'];
 
 const dockerSetup = 'test/support/docker-setup.ts';
 const slowTimeouts = { testTimeout: 1_200_000, hookTimeout: 600_000 };
@@ -59,7 +60,7 @@ function built(test: ProjectConfig, ...setups: string[]) {
 
 /** Most quick files share processes, because loading the harness takes longer than they do. */
 function quickProjects(fromSource: string[]) {
-  const exclude = [...configDefaults.exclude, docker, slow, kubernetes];
+  const exclude = [...configDefaults.exclude, docker, ...longTiers.map(filesOf), kubernetes];
   return [
     built({ name: 'docker', include: [docker], isolate: false }, dockerSetup),
     built({ name: 'isolated', include: isolated, exclude }),
@@ -74,10 +75,13 @@ function quickProjects(fromSource: string[]) {
   ];
 }
 
-const slowProjects = [
-  built({ name: 'slow', include: [slow], exclude: [dockerSlow], ...slowTimeouts }),
-  built({ name: 'docker-slow', include: [dockerSlow], ...slowTimeouts }, dockerSetup),
-];
+function longProjects(tier: string) {
+  const withDocker = filesOf(`docker.${tier}`);
+  return [
+    built({ name: tier, include: [filesOf(tier)], exclude: [withDocker], ...slowTimeouts }),
+    built({ name: `docker-${tier}`, include: [withDocker], ...slowTimeouts }, dockerSetup),
+  ];
+}
 
 const kubernetesProject = built({ name: 'kubernetes', include: [kubernetes], fileParallelism: false, ...slowTimeouts });
 
@@ -92,7 +96,7 @@ export default defineConfig(({ mode }) => ({
     projects: [
       // `npm test` builds anyway, and compiled code runs faster.
       ...quickProjects(mode === 'dist' ? [] : pure),
-      ...(isRequested('slow') ? slowProjects : []),
+      ...longTiers.filter(isRequested).flatMap(longProjects),
       ...(isRequested('kubernetes') ? [kubernetesProject] : []),
     ],
     globalSetup: ['test/support/skipped-setup.ts'],

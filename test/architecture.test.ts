@@ -1,9 +1,9 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, resolve, sep } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { countBranches } from './support/branches.ts';
 import { importedFiles, sourceOf } from './support/modules.ts';
-import { captured, pageAt } from './support/pages.ts';
+import { pageAt } from './support/pages.ts';
 
 const source = resolve(import.meta.dirname, '../src');
 
@@ -73,13 +73,6 @@ it('exactly the test files that need Docker say so in their names', () => {
 it('no test is retried, because a retry would hide a race condition', () => {
   expect(pageAt('vitest.config.ts')).not.toMatch(/\bretry\b/);
   expect(testFiles.filter((name) => /[{,]\s+retry: (\d|\{)/.test(pageAt(`test/${name}`)))).toEqual([]);
-});
-
-// Vitest would silently ignore a name that matches no file.
-it('the slow tests that CI names exist', () => {
-  const named = captured(pageAt('.ci/run'), /^ +test\/(\S+)$/gm);
-  expect(named).not.toHaveLength(0);
-  expect(named.filter((name) => !existsSync(resolve(import.meta.dirname, name)))).toEqual([]);
 });
 
 describe('layers', () => {

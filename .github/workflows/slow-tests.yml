@@ -1,5 +1,5 @@
 name: Slow tests
-# All slow tests, and the quick ones with many more random cases.
+# All slow tests, and the others with many more random cases.
 # The nightly and release workflows call this one.
 on:
   workflow_call:
@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 120
     strategy:
       fail-fast: false
-      matrix: { script: [test, "test:slow"], shard: [1/4, 2/4, 3/4, 4/4] }
+      matrix: { script: [test, "test:integration", "test:slow"], shard: [1/4, 2/4, 3/4, 4/4] }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }

@@ -26,7 +26,7 @@ const skippedSteps = {
   'Reproduce known bugs': 'it takes hours, and a test of its own runs one simulated row',
   'Install PostgreSQL, and the compiler for the simulated Redis': 'it changes the machine',
   'Check the verdicts of correct and broken systems':
-    'it takes minutes, and test/verdicts/run.test.ts tests its runner',
+    'it takes minutes, and test/verdicts/run.integration.test.ts tests its runner',
   'Run the benchmarks beside their peers': 'it takes minutes, and test/benchmarks.test.ts tests when it fails',
   'Publish the base of runner images': 'test/kubernetes/runner-image.mjs runs its script, with another tarball',
   'Install micromamba, which installs Kubernetes': 'it needs the conda of the runner',

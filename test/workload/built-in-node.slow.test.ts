@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { runAndCheck } from './built-in-node.fixtures.ts';
 
-// Each planted bug is also tested with its own workload in test/controller/in-memory-run.test.ts.
+// Each planted bug is also tested with its own workload in
+// test/controller/in-memory-run.integration.test.ts.
 it.each([
   ['rw-register', 'snapshot-reads', /^G|^lost-update$/],
   ['session-guarantees', 'stale-read', /^(read-your-writes|monotonic-reads)$/],

@@ -5,7 +5,7 @@ import { type Subject, seeds, subjects } from './workloads.fixtures.ts';
 describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject) => {
   const { workload, optionalGuarantees, createSystem } = subject;
 
-  // Among the quick tests, test/workload/built-in-node.test.ts covers this.
+  // For every commit, test/workload/built-in-node.integration.test.ts covers this.
   it.each(seeds)('accepts a correct system (seed %i)', async (seed) => {
     const results = await runInMemory(workload, seed, (memory) => createSystem(memory, false), optionalGuarantees);
     expect(results.anomalies).toEqual([]);
