@@ -68,5 +68,7 @@ describe('the cause of an exit', () => {
     expect(await causeOfExit(withoutProbe, runningPod('b', { restartCount: 1 }))).toBe('external');
     expect(await causeOfExit(withProbe, runningPod('b', { restartCount: 2 }))).toBe('external');
     expect(await causeOfExit(withProbe, runningPod('b', { restartCount: 1 }, 'second'))).toBe('external');
+    const removed = runningPod('a', { restartCount: 1, started: false, state: {} });
+    expect(await causeOfExit(withProbe, removed)).toBe('external');
   });
 });

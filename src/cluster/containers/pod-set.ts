@@ -128,6 +128,9 @@ export class PodSet<P extends Pod> {
     if (exitRequested) {
       return null;
     }
+    // Ask before any wait, because the next process may exit meanwhile.
+    const pendingCause = this.#exitCause(node, exitCode, signalled);
+
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the
     // process exited on its own before the signal arrived, so it may have crashed.
     // A kill whose request failed may still have arrived.
@@ -144,7 +147,7 @@ export class PodSet<P extends Pod> {
 
     // It is a crash. After a failed liveness probe, the kubelet restarts even an unsupervised node.
     const output = await this.lastOutput(node).catch(() => '');
-    const cause = await this.#exitCause(node, exitCode, signalled);
+    const cause = await pendingCause;
     const isOwnFailure = exitCode !== 0 && externalCauses[cause] === null;
     const willRestart = (isOwnFailure && isSupervised(system, node)) || cause === 'liveness-probe';
     const restart = willRestart ? this.supervisor.nextRestart(node, performance.now()) : null;

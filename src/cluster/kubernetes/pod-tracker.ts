@@ -305,8 +305,10 @@ export class PodTracker implements AgentLink {
 
     // The kubelet reports a crash before it restarts the container. After a failed probe it stops
     // and restarts in one step, and its garbage collector may remove the old container meanwhile.
-    // Then that exit is never reported.
-    return this.object?.metadata.uid === uid && this.status?.restartCount === restartCount + 1;
+    // Then that exit is never reported, but the new container is. If someone else has removed the
+    // container, the kubelet counts a restart before there is a new one.
+    const isReplaced = (this.status?.containerID ?? containerId) !== containerId;
+    return isReplaced && this.object?.metadata.uid === uid && this.status?.restartCount === restartCount + 1;
   }
 
   #noAgentError(): ChaosError {
