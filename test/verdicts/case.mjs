@@ -38,7 +38,7 @@ const verdictByExitStatus = [true, false, 'unknown'];
 
 /**
  * Runs a case's command, and returns a `Run`. Throws if the command is refused or the harness
- * fails, even if another run of the same swarm found an anomaly.
+ * fails, even if another run of the same swarm found an anomaly. `failedStartsOf` is the exception.
  */
 export function runCommand({ command, packages }, seed, runsDir) {
   if (packages !== undefined) {
@@ -73,7 +73,9 @@ export function runCommand({ command, packages }, seed, runsDir) {
  * shows that the definition works.
  */
 function failedStartsOf({ invalid, notValid = [] }) {
-  return invalid > 0 ? notValid.filter(({ valid, summary }) => valid === null && / did not start: /.test(summary)) : [];
+  // This leaves out a timeout, and a database that the harness could not start.
+  const nodeExited = /^\S+ did not start: (?!after [\d.]+ s |the server )/;
+  return invalid > 0 ? notValid.filter(({ valid, summary }) => valid === null && nodeExited.test(summary)) : [];
 }
 
 function installPackages({ folder, runsScripts = false }) {
