@@ -77,9 +77,11 @@ function quickProjects(fromSource: string[]) {
 
 function longProjects(tier: string) {
   const withDocker = filesOf(`docker.${tier}`);
+  // An integration test that hangs must fail, with its name, before CI gives up.
+  const timeouts = tier === 'slow' ? slowTimeouts : { testTimeout: scaled(420_000), hookTimeout: 420_000 };
   return [
-    built({ name: tier, include: [filesOf(tier)], exclude: [withDocker], ...slowTimeouts }),
-    built({ name: `docker-${tier}`, include: [withDocker], ...slowTimeouts }, dockerSetup),
+    built({ name: tier, include: [filesOf(tier)], exclude: [withDocker], ...timeouts }),
+    built({ name: `docker-${tier}`, include: [withDocker], ...timeouts }, dockerSetup),
   ];
 }
 

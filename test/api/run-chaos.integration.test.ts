@@ -27,7 +27,7 @@ describe('runChaos', () => {
       expect(error.message).toMatch(/^Cause: n\d responds to client/m);
       expect(error.message).toContain(`Report: ${result.report}`);
       expect(result.report).toContain(join(runs, 'raft-broadcast'));
-      expect(error.stack).toMatch(/^ChaosError: .*?\n +at [^\n]*run-chaos\.test\.ts/s);
+      expect(error.stack).toMatch(/^ChaosError: .*?\n +at [^\n]*run-chaos\.integration\.test\.ts/s);
       const skewed = await run(runs, { nemesis, bug: 'snapshot-reads', timeLimit: '5s' });
       expect(thrownBy(() => skewed.assertValid()).message).toMatch(/^Active faults: partition n\d \| n\d n\d/m);
     });
@@ -36,7 +36,7 @@ describe('runChaos', () => {
   it('rejects a bad option with a remedy and the stack of the test', async () => {
     const error = await runChaos({ nemesis: 'partitoin' }).catch((thrown: unknown) => thrown);
     expect((error as Error).message).toMatch(/partitoin.*\n.*partition/s);
-    expect((error as Error).stack).toMatch(/^UsageError: .*\n.*\n +at .*run-chaos\.test\.ts/);
+    expect((error as Error).stack).toMatch(/^UsageError: .*\n.*\n +at .*run-chaos\.integration\.test\.ts/);
   });
 
   it('accepts an inline workload, and records how to reproduce the run', async () => {
