@@ -47,7 +47,8 @@ const operations: readonly (readonly [name: string, ...given: fc.Arbitrary<unkno
   ['exists', path],
   ['realpath', path],
   ['readlink', path],
-  ['chmod', path, fc.constantFrom(0o600, '755')],
+  // The owner keeps all rights, so that the real disk treats any user as it treats root.
+  ['chmod', path, fc.constantFrom(0o700, '755')],
   ['open', path, flag],
   ['open', path, flag],
   ['read', fd, fc.constant({ buffer: '..........' }), fc.constant(1), fc.nat(9), position],
