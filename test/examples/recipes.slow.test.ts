@@ -65,9 +65,11 @@ describe('the recipe for', () => {
     while (reply === '') {
       reply = await probe().catch(() => '');
     }
-    expect(reply).toMatch(/^503 [a-z-]+\n$/);
+    // The status is 504 if the read has reached a leader that did not respond in time.
+    const notReady = /^50[34] [a-z-]+\n$/;
+    expect(reply).toMatch(notReady);
     recipes.start('ready.mjs', 'n2', other.split(':')[1] ?? '');
-    while (reply.startsWith('503')) {
+    while (notReady.test(reply)) {
       reply = await probe();
     }
     expect(reply).toBe('200 ready\n');
