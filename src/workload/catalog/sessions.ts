@@ -71,20 +71,11 @@ class SessionsRun implements WorkloadRun {
    * slot, and its completion returns the slot to the back.
    */
   readonly #freeSlots: Session[] = [];
-  /**
-   * Only one session is opened at a time. Otherwise, the requests that wait during an outage would
-   * all succeed at its end and evict each other's sessions, and the sends that then fail would look
-   * like a system without progress.
-   */
-  #isOpening = false;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
     this.#broadcast = new BroadcastRun(context);
-    this.next = mix(
-      [1, (client) => this.#broadcast.next(client)],
-      [1, (client) => this.#nextInSession() ?? this.#broadcast.next(client)],
-    );
+    this.next = mix([1, (client) => this.#broadcast.next(client)], [1, () => this.#nextSend(this.#freeSlots.shift())]);
   }
 
   probe(node: string): Invocation {
@@ -95,11 +86,8 @@ class SessionsRun implements WorkloadRun {
     this.#broadcast.completed(invocation, completion);
     if (invocation.f === 'send') {
       this.#completeSend(invocation.value as Attempt, completion);
-    } else if (invocation.f === 'open-session') {
-      this.#isOpening = false;
-      if (completion.type === 'ok') {
-        this.#open(completion.value as Session['id']);
-      }
+    } else if (invocation.f === 'open-session' && completion.type === 'ok') {
+      this.#open(completion.value as Session['id']);
     }
   }
 
@@ -148,19 +136,13 @@ class SessionsRun implements WorkloadRun {
   }
 
   /**
-   * Resends one of a session's unacknowledged messages, or sends a new one. Opens a session if none
-   * has a free slot, and returns null if one is already being opened.
+   * Resends one of the session's unacknowledged messages, or sends a new one. Opens a session if
+   * none is available.
    */
-  #nextInSession(): Invocation | null {
-    const session = this.#freeSlots.shift();
+  #nextSend(session: Session | undefined): Invocation {
     if (session === undefined) {
-      if (this.#isOpening) {
-        return null;
-      }
-      this.#isOpening = true;
       return { f: 'open-session' };
     }
-
     const retryable = findRetryable(session);
     const shouldRetry = session.unacknowledged.size >= maxInFlight || this.#context.random.integer(0, 1) === 1;
     if (retryable !== null && shouldRetry) {
