@@ -25,12 +25,16 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
   it('report connections to other machines', async () => {
     const cluster = attached(newRunId(), ['db1', 'db2', 'db3']);
     await cluster.start();
-    const peers = (await cluster.connections()).flatMap(({ from, to, isOutside }) =>
-      isOutside ? `${from} ${to}` : [],
-    );
-    await cluster.stop();
-    const others = ['db1', 'db2', 'db3'].flatMap((node) => [`${node} db4`, `${node} db5`]);
-    expect(peers?.toSorted()).toEqual(others);
+    const outsideConnections = async () =>
+      (await cluster.connections()).flatMap(({ from, to, isOutside }) => (isOutside ? `${from} ${to}` : [])).sort();
+    const expected = ['db1', 'db2', 'db3'].flatMap((node) => [`${node} db4`, `${node} db5`]);
+
+    // The previous test may have restarted a node, which takes a moment to connect again.
+    try {
+      await expect.poll(outsideConnections).toEqual(expected);
+    } finally {
+      await cluster.stop();
+    }
   });
 
   it('have a single agent each, despite simultaneous requests', async () => {
