@@ -97,6 +97,27 @@ const regressions: readonly (readonly [what: string, seed: number, given: TestRe
       latencyUs: { link: [60, 600], sync: [480, 4800] },
     },
   ],
+  [
+    'sessions that were opened together after an outage evicted each other, and the system was blamed for the failed sends',
+    1_444_716_767,
+    {
+      backend: 'sim',
+      nodeCount: 2,
+      workload: 'sessions',
+      nemeses: ['disk:fault=eio:delay=20ms:every=10:for=3'],
+      timeLimitMs: 30_000,
+      rate: 10,
+      concurrency: { count: 40 },
+      systemOptions: {
+        'election-timeout': '160ms..320ms',
+        heartbeat: '40ms',
+        'snapshot-every': '1000',
+        limits:
+          'segmentBytes=2000,catchUpBytes=0,chunkBytes=5000,maxUncommittedBytes=10000,maxSessions=1,maxEntriesPerMessage=40,maxInflightMessages=1',
+      },
+      latencyUs: { link: [1000, 5000], sync: [500, 30_000], read: [1000, 20_000] },
+    },
+  ],
 ];
 
 it.each(regressions)('%s (seed %i)', async (_description, seed, request) => {

@@ -70,7 +70,7 @@ class SessionsRun implements WorkloadRun {
    * three slots, so it appears three times when it has nothing in flight. A send takes the first
    * slot, and its completion returns the slot to the back.
    */
-  readonly #freeSlots: Session[] = [];
+  #freeSlots: Session[] = [];
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -97,15 +97,31 @@ class SessionsRun implements WorkloadRun {
     sent.isInFlight = false;
     if (completion.type === 'ok') {
       session.unacknowledged.delete(number);
+    } else if (completion.error?.code === expiredCode) {
+      // The message is abandoned at once.
+      sent.failures = maxFailures;
+      this.#dropUnusedSessions();
     } else {
-      // If the session has expired, the message is abandoned at once.
-      sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
+      sent.failures++;
     }
 
     // An abandoned message keeps its slot, so a dead session soon has none left.
     if (sent.failures < maxFailures) {
       this.#freeSlots.push(session);
     }
+  }
+
+  /**
+   * Drops all unused sessions except the newest. Requests for a session pile up during an outage and
+   * succeed together at its end, when the later ones evict the earlier ones. No send would succeed
+   * until all of those had been tried, and the progress check would blame the system.
+   *
+   * Opening one session at a time would also avoid that. But a system that cannot open sessions
+   * would then fail too few requests for the progress check to notice.
+   */
+  #dropUnusedSessions(): void {
+    const newest = [...this.#sessions.values()].at(-1);
+    this.#freeSlots = this.#freeSlots.filter((session) => session.last > 0 || session === newest);
   }
 
   /** Resends messages until they are acknowledged, so that none is left with an unknown outcome. */
