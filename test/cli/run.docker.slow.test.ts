@@ -52,8 +52,9 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
   it('finds lost-ack, and shows the message, the operation and the node', async () => {
     await withDirectory(async (runs) => {
       const args = ['run', '--bug', 'lost-ack', '--nemesis', 'partition:shape=isolate-leader:every=5:for=3'];
-      const { status, stdout } = await run([...args, '--time-limit', '12', '--seed', '1', '--runs-dir', runs]);
-      expect(status).toBe(1);
+      // Long enough for several partitions, since one alone can miss on a busy machine.
+      const { status, stdout } = await run([...args, '--time-limit', '25', '--seed', '1', '--runs-dir', runs]);
+      expect(status, stdout).toBe(1);
       expect(stdout).toMatch(/lost: The message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation #\d+\)/);
       expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('was acknowledged by');
     });
