@@ -112,9 +112,9 @@ class SessionsRun implements WorkloadRun {
   }
 
   /**
-   * Drops all unused sessions except the newest. Requests for a session pile up during an outage and
-   * succeed together at its end, when the later ones evict the earlier ones. No send would succeed
-   * until all of those had been tried, and the progress check would blame the system.
+   * Drops all unused sessions except the newest. Requests for a session pile up during an outage
+   * and succeed together at its end, when the later ones evict the earlier ones. No send would
+   * succeed until all of those had been tried, and the progress check would blame the system.
    *
    * Opening one session at a time would also avoid that. But a system that cannot open sessions
    * would then fail too few requests for the progress check to notice.
