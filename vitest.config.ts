@@ -1,36 +1,21 @@
-// A test file's name says what it needs: `*.docker.*` a Docker engine, `*.integration.*` and
-// `*.slow.*` time, and `*.kubernetes.*` the cluster of test/kubernetes/cluster.sh. See "Tests" in
-// CONTRIBUTING.md.
+// A test's tag says how long it takes, and its file's name what it needs: `*.docker.*` a Docker
+// engine, and `*.kubernetes.*` the cluster of test/kubernetes/cluster.sh. `--mode` selects one
+// tier; without it, all tiers of the given files run. See "Tests" in CONTRIBUTING.md.
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, relative, resolve } from 'node:path';
 import { configDefaults, defineConfig, type Plugin } from 'vitest/config';
 import type { ProjectConfig } from 'vitest/node';
+import { TierReporter } from './test/support/reporter.ts';
 import { scaled } from './test/support/scale.ts';
+import { type Tier, tagsFilterOf, tiers, tiersIn } from './test/support/tiers.ts';
 import { v8Flags } from './test/support/v8-flags.ts';
 
-const docker = 'test/**/*.docker.test.ts';
-const longTiers = ['integration', 'slow'];
-const filesOf = (suffix: string): string => `test/**/*.${suffix}.test.ts`;
-const kubernetes = 'test/**/*.kubernetes.test.ts';
+/** Quick tests that load nothing from dist/, so that they can run from source without a build. */
+const pure =
+  /^test\/(raft|raft-rules|simulator\/world|checker|history)\/(?!.*\b(convergence|corpus|generated|mutants|samples|field-names|maelstrom)\.test)/;
 
-/** Tests that load nothing from dist/, so that they can run from source without a build. */
-const pure = [
-  'test/{raft,raft-rules,simulator/world}/**/*.test.ts',
-  'test/checker/**/!(convergence|corpus|generated|mutants|samples).test.ts',
-  'test/history/!(field-names|maelstrom).test.ts',
-];
-
-/**
- * A search of the model checker reserves a gigabyte that is given back late. A process that holds
- * many can start no others, so these tests share their processes only with each other.
- */
-const model = 'test/model/**/*.test.ts';
-
-/** These get a process per file, because they both search and fork. */
-const isolated = ['test/cli/model-*.test.ts'];
-
-const dockerSetup = 'test/support/docker-setup.ts';
-const slowTimeouts = { testTimeout: 1_200_000, hookTimeout: 600_000 };
+const slowTimeoutMs = 1_200_000;
 
 /** Resolves imports of src/ to dist/, since child processes and threads cannot run TypeScript. */
 const compiledSources: Plugin = {
@@ -58,58 +43,84 @@ function built(test: ProjectConfig, ...setups: string[]) {
   };
 }
 
-/** Most quick files share processes, because loading the harness takes longer than they do. */
-function quickProjects(fromSource: string[]) {
-  const exclude = [...configDefaults.exclude, docker, ...longTiers.map(filesOf), kubernetes];
+interface TestFile {
+  readonly path: string;
+  readonly tiers: readonly Tier[];
+}
+
+function findTestFiles(folder: string): TestFile[] {
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`;
+    if (entry.isDirectory()) {
+      return entry.name === 'node_modules' ? [] : findTestFiles(path);
+    }
+    return path.endsWith('.test.ts') ? [{ path, tiers: tiersIn(readFileSync(path, 'utf8')) }] : [];
+  });
+}
+
+function projectOf({ path, tiers }: TestFile, tier: Tier | undefined) {
+  if (path.includes('.kubernetes.')) {
+    return 'kubernetes';
+  }
+  if (path.includes('.docker.')) {
+    return 'docker';
+  }
+  // A whole tier needs a build anyway, and compiled code runs faster.
+  if (tier === undefined && pure.test(path) && tiers.every((used) => used === 'quick')) {
+    return 'pure';
+  }
+  // Quick files share processes, because loading the harness takes longer than they do. But a
+  // search of the model checker reserves a gigabyte that is given back late, and a process that
+  // holds many can start no others. So the tests that both search and fork get their own.
+  if (tier !== 'quick' || path.startsWith('test/cli/commands/model-')) {
+    return 'isolated';
+  }
+  return path.startsWith('test/model/') ? 'model' : 'local';
+}
+
+function projectsOf(tier: Tier | undefined) {
+  const files = findTestFiles('test').filter((file) => tier === undefined || file.tiers.includes(tier));
+  const named = (name: ReturnType<typeof projectOf>) => ({
+    name,
+    include: files.filter((file) => projectOf(file, tier) === name).map(({ path }) => path),
+  });
+  const kubernetes = built({ ...named('kubernetes'), fileParallelism: false, testTimeout: slowTimeoutMs });
+  const isKubernetesRequested = process.argv.slice(2).some((arg) => /[=.]kubernetes\b|^kubernetes$/.test(arg));
+
   return [
-    built({ name: 'docker', include: [docker], isolate: false }, dockerSetup),
-    built({ name: 'isolated', include: isolated, exclude }),
-    built({
-      name: 'local',
-      include: ['test/**/*.test.ts'],
-      exclude: [...exclude, ...isolated, model, ...fromSource],
-      isolate: false,
-    }),
-    built({ name: 'model', include: [model], exclude, isolate: false }),
-    { extends: true as const, test: { name: 'pure', include: fromSource, exclude, isolate: false } },
+    built(named('docker'), 'test/support/docker-setup.ts'),
+    built(named('isolated')),
+    built({ ...named('local'), isolate: false }),
+    built({ ...named('model'), isolate: false }),
+    { extends: true as const, test: { ...named('pure'), isolate: false } },
+    ...(isKubernetesRequested ? [kubernetes] : []),
   ];
 }
 
-function longProjects(tier: string) {
-  const withDocker = filesOf(`docker.${tier}`);
-  // An integration test that hangs must fail, with its name, before CI gives up.
-  const timeouts = tier === 'slow' ? slowTimeouts : { testTimeout: scaled(420_000), hookTimeout: 420_000 };
-  return [
-    built({ name: tier, include: [filesOf(tier)], exclude: [withDocker], ...timeouts }),
-    built({ name: `docker-${tier}`, include: [withDocker], ...timeouts }, dockerSetup),
-  ];
-}
-
-const kubernetesProject = built({ name: 'kubernetes', include: [kubernetes], fileParallelism: false, ...slowTimeouts });
-
-/** Whether the command line names a tier, as its project or in the name of a test file. */
-function isRequested(tier: string): boolean {
-  const pattern = new RegExp(`^--project=.*${tier}$|^${tier}$|\\.${tier}\\b`);
-  return process.argv.slice(2).some((arg) => pattern.test(arg));
+function selection(mode: string) {
+  const tier = tiers.find((name) => name === mode);
+  const projects = projectsOf(tier);
+  return tier ? { projects, tagsFilter: [tagsFilterOf(tier)], reporters: [new TierReporter(tier)] } : { projects };
 }
 
 export default defineConfig(({ mode }) => ({
   test: {
-    projects: [
-      // `npm test` builds anyway, and compiled code runs faster.
-      ...quickProjects(mode === 'dist' ? [] : pure),
-      ...longTiers.filter(isRequested).flatMap(longProjects),
-      ...(isRequested('kubernetes') ? [kubernetesProject] : []),
+    ...selection(mode),
+    tags: [
+      { name: 'integration', description: 'Real time or whole runs. CI runs these.' },
+      { name: 'slow', description: 'Too slow for every commit. These run nightly.', timeout: slowTimeoutMs },
     ],
+    silent: 'passed-only',
     globalSetup: ['test/support/skipped-setup.ts'],
     // Many tests wait for containers, sockets or timers, which leaves room for more workers.
     maxWorkers: availableParallelism() + 1,
     execArgv: v8Flags,
     maxConcurrency: 3,
-    testTimeout: scaled(120_000),
-    hookTimeout: 180_000,
-    // The default of one second is too short for a busy machine.
-    expect: { poll: { timeout: 30_000 } },
+    // Timeouts are only for hangs, and must hold on a busy machine. A test that hangs still fails,
+    // with its name, before CI gives up.
+    testTimeout: scaled(420_000),
+    hookTimeout: 600_000,
+    expect: { poll: { timeout: 120_000 } },
     server: { deps: { external: [/\/dist\//] } },
     // Watch mode cannot see which sources a test reaches through dist/.
     forceRerunTriggers: [...configDefaults.forceRerunTriggers, '**/src/**'],

@@ -57,12 +57,17 @@ function isPure(file: string): boolean {
  * Test files share helper modules, so a hook in a helper would be registered for the first file
  * only.
  */
+const testHelpers = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).filter(
+  (name) => name.endsWith('.ts') && !name.endsWith('.test.ts'),
+);
+
 it('test helpers register no hooks', () => {
-  const helpers = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).filter(
-    (name) => name.endsWith('.ts') && !name.endsWith('.test.ts'),
-  );
   const hook = /^(before|after)(Each|All)\(/m;
-  expect(helpers.filter((name) => hook.test(readFileSync(resolve(import.meta.dirname, name), 'utf8')))).toEqual([]);
+  expect(testHelpers.filter((name) => hook.test(readFileSync(resolve(import.meta.dirname, name), 'utf8')))).toEqual([]);
+});
+
+it('only test files assign tiers, because vitest.config.ts looks for tags nowhere else', () => {
+  expect(testHelpers.filter((name) => /tags: \[?'(slow|integration)'/.test(pageAt(`test/${name}`)))).toEqual([]);
 });
 
 it('exactly the test files that need Docker say so in their names', () => {

@@ -1,9 +1,22 @@
-import { readFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import vm from 'node:vm';
-import { expect, it } from 'vitest';
-import { root, subpaths } from './packages.fixtures.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freeAddresses } from '../examples/library/addresses.ts';
+import { userProject } from './support/user-project.ts';
+
+const root = join(import.meta.dirname, '..');
+
+/** The standalone packages, each with one of its exports and the packages that it installs. */
+const parts = [
+  { part: 'raft', member: 'Raft', installs: ['@raft-chaos/raft', 'pure-rand'] },
+  { part: 'checker', member: 'checkCounter', installs: ['@raft-chaos/checker', 'valibot'] },
+];
+
+const subpaths = [...parts, { part: 'model', member: 'raftModel' }, { part: 'simulator', member: 'memoryWorld' }];
 
 const entries = {
   'raft-chaos': 'runChaos',
@@ -42,3 +55,218 @@ it('Jest can require the package, although its `require` does not support ES mod
   };
   expect(requireInJest(join(root, 'dist/commonjs/index.cjs'))).toHaveProperty('runChaos');
 });
+
+const tool = (path: string) => join(root, 'node_modules', path);
+
+describe('the installed packages', { tags: 'slow' }, () => {
+  let folder: string;
+  let tarballs: readonly string[];
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'raft-chaos-packages-'));
+    expect(runNode(root, 'scripts/pack.mjs', folder).trim().split('\n')).toHaveLength(parts.length + 1);
+    tarballs = readdirSync(folder).map((name) => join(folder, name));
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  it('pass publint and arethetypeswrong', () => {
+    for (const tarball of tarballs) {
+      expect(runNode(root, tool('publint/src/cli.js'), 'run', '--strict', tarball)).toContain('All good!');
+      expect(runNode(root, tool('@arethetypeswrong/cli/dist/index.js'), tarball)).toContain('No problems found');
+    }
+  });
+
+  it.each(parts)('the docs of $part do not refer to repository paths or scripts', ({ part }) => {
+    const unpacked = mkdtempSync(join(folder, 'pages-'));
+    execFileSync('tar', ['-xf', tarballOf(part), '-C', unpacked]);
+    const pages = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+    expect(pages).toContain('package/README.md');
+    for (const page of pages) {
+      const text = readFileSync(join(unpacked, page), 'utf8');
+      const source = page.replace('package/', page === 'package/README.md' ? `scripts/packages/${part}/` : '');
+      expect(codeIn(text), page).toEqual(codeIn(readFileSync(join(root, source), 'utf8')));
+      const withoutLinks = text.replaceAll(/\[[^\]]*\]\([^)]*\)/g, 'a link');
+      expect(
+        withoutLinks.match(/.*(npm run|npx vitest|\b(src|dist|test|bench|examples)\/|\w\.md\b).*/g),
+        page,
+      ).toBeNull();
+    }
+  });
+
+  it.each(parts)(
+    '$part installs only its dependencies, and the examples of its README work',
+    async ({ part, installs }) => {
+      const project = mkdtempSync(join(folder, `${part}-`));
+      writeFileSync(join(project, 'package.json'), '{}');
+      install(project, part);
+      const { packages } = JSON.parse(readFileSync(join(project, 'package-lock.json'), 'utf8'));
+      expect(Object.keys(packages)).toEqual(['', ...installs.map((name) => `node_modules/${name}`)]);
+
+      const readme = readFileSync(join(project, 'node_modules/@raft-chaos', part, 'README.md'), 'utf8');
+      const examples = [...readme.matchAll(/```ts\n(.*?)```/gs)].map(([, code = '']) => code);
+      expect(examples).not.toHaveLength(0);
+      for (const example of examples) {
+        for (const [, other = ''] of example.matchAll(/'@raft-chaos\/(\w+)'/g)) {
+          if (!existsSync(join(project, 'node_modules/@raft-chaos', other))) {
+            install(project, other);
+          }
+        }
+        const printed = [...example.matchAll(/^ *console\.log\(.*\/\/ (.*)$/gm)].map(([, output]) => output);
+        // Compile as an ES module, then as CommonJS, which has no top-level `await`.
+        for (const type of ['m', 'c']) {
+          rmSync(join(project, 'data'), { recursive: true, force: true });
+          writeFileSync(join(project, `example.${type}ts`), wrapInFunction(await withFreePorts(example)));
+          expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, `example.${type}ts`)).toBe('');
+          expect(runNode(project, `example.${type}js`).trimEnd().split('\n')).toEqual(printed);
+        }
+      }
+    },
+  );
+
+  it('`instanceof ChaosError` works across packages', () => {
+    const project = mkdtempSync(join(folder, 'errors-'));
+    writeFileSync(join(project, 'package.json'), '{}');
+    install(project, 'raft');
+    symlinkSync(root, join(project, 'node_modules/raft-chaos'));
+    writeFileSync(join(project, 'full-disk.mjs'), fullDisk);
+    expect(runNode(project, 'full-disk.mjs')).toBe('true ENOSPC\n');
+  });
+
+  it('the example of the pure core needs only the Raft package', () => {
+    const project = mkdtempSync(join(folder, 'core-'));
+    writeFileSync(join(project, 'package.json'), '{}');
+    install(project, 'raft');
+    const example = readFileSync(join(root, 'examples/library/core/main.ts'), 'utf8');
+    writeFileSync(join(project, 'core.mts'), example.replace("'raft-chaos/raft'", "'@raft-chaos/raft'"));
+    expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, 'core.mts')).toBe('');
+    const page = readFileSync(join(project, 'node_modules/@raft-chaos/raft/docs/raft/core.md'), 'utf8');
+    expect(runNode(project, 'core.mjs')).toBe(/```text\n(.*?)```/s.exec(page)?.[1]);
+  });
+
+  it('raft-chaos has the files that it reads and links to, and no sources or pictures', () => {
+    const tarball = tarballs.find((path) => /raft-chaos-[\d.]+\.tgz$/.test(path))!;
+    const files = execFileSync('tar', ['-tf', tarball], { encoding: 'utf8' })
+      .replaceAll(/^package\//gm, '')
+      .split('\n');
+    expect(files).toEqual(
+      expect.arrayContaining([
+        '.github/SECURITY.md',
+        'docs/guides/kubernetes.md',
+        'examples/kubernetes/role.yaml',
+        'examples/kubernetes/runner.Dockerfile',
+        'dist/simulator/redis.wasm',
+      ]),
+    );
+    const needless =
+      /^(src|test|bench|dist\/\.|docs\/(api|index|node_modules|package|\.vitepress))|\.(map|png|webp|tgz)$/;
+    expect(files.filter((path) => needless.test(path))).toEqual([]);
+  });
+
+  it('the examples of raft-chaos/simulator compile, and print the documented output', () => {
+    const project = userProject(mkdtempSync(join(folder, 'simulator-')), []);
+    const page = readFileSync(join(root, 'docs/guides/simulator-library.md'), 'utf8');
+    const examples = [...page.matchAll(/```ts\n(.*?)```/gs)].map(([, code = '']) => code);
+    expect(examples).not.toHaveLength(0);
+    for (const example of examples) {
+      writeFileSync(join(project, 'example.mts'), example);
+      expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, 'example.mts')).toBe('');
+      expect(runNode(project, 'example.mjs').trimEnd()).toBe(/^console\.log\(.*\/\/ (.*)$/m.exec(example)?.[1]);
+    }
+  });
+
+  function tarballOf(part: string): string {
+    return tarballs.find((path) => path.includes(`raft-chaos-${part}-`)) ?? part;
+  }
+
+  /** Needs no registry: the packages that a part depends on are packed from `node_modules`. */
+  function install(project: string, part: string): void {
+    const tarball = tarballOf(part);
+    const manifest = execFileSync('tar', ['-xOf', tarball, 'package/package.json'], { encoding: 'utf8' });
+    const needed = Object.keys(JSON.parse(manifest).dependencies).map((name) => {
+      const packed = join(folder, `${name}.tgz`);
+      execFileSync('tar', ['-czf', packed, '-C', tool(''), name]);
+      return packed;
+    });
+    execFileSync('npm', ['install', '--offline', '--no-audit', tarball, ...needed], { cwd: project });
+  }
+});
+
+/** The code blocks of a page, with standalone package names normalized. */
+function codeIn(page: string): string[] {
+  return [...page.matchAll(/```.*?```/gs)].map(([code]) => code.replaceAll('@raft-chaos/', 'raft-chaos/'));
+}
+
+/** The disk of `raft-chaos/simulator` is full under a node of `@raft-chaos/raft`. */
+const fullDisk = `
+import { ChaosError, Raft } from '@raft-chaos/raft';
+import { memoryWorld, toPromise } from 'raft-chaos/simulator';
+
+const world = memoryWorld(42);
+const host = world.host('n1');
+const failed = toPromise(world.clock, async (done) => {
+  const raft = new Raft({ peers: { n1: 'n1:7000' }, self: 'n1', path: '/data', onFailure: (value) => done({ ok: true, value }) }, host.start());
+  await raft.start();
+  host.disk.impair('full', { kind: 'full' });
+  await raft.broadcast(new Uint8Array(1)).catch(() => {});
+});
+const error = await world.clock.drive(failed);
+console.log(error instanceof ChaosError, error.code);
+`;
+
+/** Compiler flags that omit Node's types and check the package's own declarations. */
+const tscFlags = ['--strict', '--module', 'nodenext', '--target', 'es2023', '--types', '', '--skipLibCheck', 'false'];
+
+function wrapInFunction(example: string): string {
+  const [, imports = '', code = ''] = /^((?:import [^\n]*\n)+)(.*)$/s.exec(example) ?? [];
+  return `${imports}void (async () => {\n${code}})();\n`;
+}
+
+async function withFreePorts(example: string): Promise<string> {
+  const addresses = [...example.matchAll(/127\.0\.0\.1:\d+/g)].map(([address]) => address);
+  const free = await freeAddresses(addresses.length);
+  return addresses.reduce((text, address, index) => text.replace(address, free[index] ?? ''), example);
+}
+
+describe('a node:test test in TypeScript', { tags: 'slow' }, () => {
+  let folder: string;
+  let project: string;
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+    project = userProject(folder, []);
+    writeFileSync(join(project, 'chaos.test.ts'), chaosTest);
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  /**
+   * Many server projects use `node10` resolution. It ignores `exports`, and TypeScript 7 has
+   * removed it.
+   */
+  const nestJsFlags = ['--module', 'commonjs', '--moduleResolution', 'node10', '--ignoreDeprecations', '6.0'];
+
+  it.each([
+    ['CommonJS', 'commonjs', 'typescript-native/bin/tsc', '--module', 'node16'],
+    ['CommonJS as in NestJS', 'commonjs', 'typescript/bin/tsc', '--skipLibCheck', ...nestJsFlags],
+    ['ES modules', 'module', 'typescript-native/bin/tsc', '--module', 'node16'],
+  ])('has the types of all parts if it is compiled to %s, and runs', (_, type, compiler, ...options) => {
+    writeFileSync(join(project, 'package.json'), JSON.stringify({ type }));
+    expect(runNode(project, tool(compiler), '--strict', '--types', 'node', ...options, 'chaos.test.ts')).toBe('');
+    expect(runNode(project, '--test', 'chaos.test.js')).toMatch(/pass 1\n/);
+  });
+});
+
+/**
+ * The test of docs/tutorials/your-own-system.md, adapted to simulate the built-in node. It also
+ * uses the other parts of the package.
+ */
+const page = readFileSync(join(root, 'docs/tutorials/your-own-system.md'), 'utf8');
+const [, example = ''] = /```ts\n(import \{ test \} from 'node:test';.*?)```/s.exec(page) ?? [];
+const chaosTest = `
+${example.replace("system: './etcd.ts'", "backend: 'sim', nodes: 3").replace('20s', '1s')}
+${subpaths.map(({ part, member }) => `import { ${member} } from 'raft-chaos/${part}';`).join('\n')}
+for (const part of [${subpaths.map(({ member }) => member)}]) if (typeof part !== 'function') throw new Error('a part is missing');
+`;
+
+/** Runs Node.js, and returns its standard output and standard error. */
+function runNode(cwd: string, ...args: string[]): string {
+  const { stdout, stderr } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' });
+  return stdout + stderr;
+}

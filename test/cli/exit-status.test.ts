@@ -1,6 +1,34 @@
+import { mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runInProcess } from './command-line.ts';
-import { type RunJson, runAndInterrupt } from './exit-status.fixtures.ts';
+import { runInProcess, start, withDirectory } from './command-line.ts';
+
+/** A light run that lasts until it is interrupted. */
+const longRun = ['run', '--backend', 'sim', '--nodes', '3', '--nemesis', 'none', '--rate', '5', '--time-limit', '2h'];
+
+interface RunJson {
+  readonly status: number;
+  readonly valid?: unknown;
+  readonly error?: { readonly code: string };
+}
+
+/** Starts a long run, calls `beforeInterrupt`, and then sends SIGINT. */
+async function runAndInterrupt(args: readonly string[], beforeInterrupt: (runs: string) => void) {
+  return withDirectory(async (runs) => {
+    const running = start([...longRun, ...args, '--runs-dir', runs]);
+    await running.waitForStderr('running');
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    beforeInterrupt(runs);
+    running.kill('SIGINT');
+    const finished = await running.finished;
+    const files = Object.fromEntries(
+      readdirSync(runs, { recursive: true, encoding: 'utf8' })
+        .filter((name) => name.startsWith('latest') && /junit.xml|results.json/.test(name))
+        .map((name) => [name.replace('latest/', ''), readFileSync(join(runs, name), 'utf8')]),
+    );
+    return { ...finished, files };
+  });
+}
 
 it('an interrupted run is unknown, with status 2', async () => {
   const { status, stdout } = await runAndInterrupt([], () => undefined);
@@ -27,4 +55,49 @@ it.each([
   });
   expect(stderr).toContain(message);
   expect(status).toBe(254);
+});
+
+it('exits with 255 and no verdict if the run folder is removed', { tags: 'slow' }, async () => {
+  // A rename is atomic. A recursive delete would race with the run's writes.
+  const remove = (runs: string): void => renameSync(join(runs, 'raft-broadcast'), join(runs, 'elsewhere'));
+  const { status, stdout, stderr } = await runAndInterrupt([], remove);
+  expect(stdout).toBe('');
+  expect(stderr).toContain('history.jsonl was removed during the run');
+  expect(status).toBe(255);
+  const asJson = await runAndInterrupt(['--json'], remove);
+  const document = JSON.parse(asJson.stdout) as RunJson;
+  expect(document).toMatchObject({ status: 255, valid: 'unknown', error: { code: 'history-lost' } });
+});
+
+it('exits with 255 and stores no verdict if the report cannot be written', { tags: 'slow' }, async () => {
+  const { status, stdout, stderr, files } = await runAndInterrupt([], (runs) =>
+    mkdirSync(join(runs, 'latest/report.html')),
+  );
+  expect(stdout).toBe('');
+  expect(stderr).toContain('report.html');
+  expect(status).toBe(255);
+  expect(files['junit.xml']).toContain('errors="3"');
+  expect(JSON.parse(files['results.json'] ?? '')).toMatchObject({ valid: 'unknown' });
+});
+
+it('is unknown, not a harness failure, if the user force-stops the run', { tags: 'slow' }, async () => {
+  await withDirectory(async (runs) => {
+    const running = start([...longRun, '--json', '--runs-dir', runs]);
+    await running.waitForStderr('running');
+    // Two different signals, because identical ones may be coalesced.
+    running.kill('SIGINT');
+    running.kill('SIGTERM');
+    const { status, stdout } = await running.finished;
+    expect(JSON.parse(stdout) as RunJson).toMatchObject({ status: 2, valid: 'unknown' });
+    expect(status).toBe(2);
+  });
+});
+
+it('runs a single-node swarm, with the faults that apply to one node', { tags: 'slow' }, async () => {
+  await withDirectory(async (runs) => {
+    const args = ['run', '--backend', 'sim', '--nodes', '1', '--seeds', '3', '--seed', '1', '--time-limit', '3'];
+    const { status, stdout } = await runInProcess([...args, '--runs-dir', runs]);
+    expect(stdout).toContain('0 invalid');
+    expect(status).not.toBe(255);
+  });
 });

@@ -3,8 +3,16 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { CheckedRun } from '../../src/api/run-result.ts';
 import { wrap } from '../../src/cli/terminal.ts';
-import { withDirectory } from './command-line.ts';
-import { cli, linesOf, lostAck, partition, widerThan } from './terminal.fixtures.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
+
+const cli = (args: string, environment = {}) => runInProcess(args.split(' '), { COLUMNS: '', ...environment });
+const linesOf = (text: string): string[] => text.trimEnd().split('\n');
+
+const widerThan = (columns: number, text: string): string[] =>
+  linesOf(text).filter((line) => line.length > columns && !/^ {2}(reproduce|report|history):/.test(line));
+
+const lostAck = 'run --backend sim --bug lost-ack --nodes 3 --time-limit 3 --rate 30 --seed 1';
+const partition = '--nemesis partition:shape=isolate-leader:at=1:for=1.5';
 
 it('wraps at spaces, but not within a path, a command or a quantity', () => {
   const path = `/${'long/'.repeat(8)}`;
@@ -105,4 +113,19 @@ it.each([
   ['list nemeses partiton', 'partition'],
 ])('suggests what %s may mean', async (args, hint) => {
   expect(await cli(args)).toMatchObject({ status: 254, stdout: '', stderr: expect.stringContaining(hint) });
+});
+
+it('prints the shrunk failure of a swarm in full, and a line for each cause', { tags: 'slow' }, async () => {
+  await withDirectory(async (runs) => {
+    const { stdout } = await cli(`${lostAck} ${partition} --seeds 4 --keep-going --shrink 5 --runs-dir ${runs}`);
+    const [, invalid] = /(\d+) invalid/.exec(stdout) ?? [];
+    expect(stdout.match(/^INVALID /gm)).toHaveLength(1);
+    expect(stdout.match(/^ {2}INVALID {2}seed /gm)).toHaveLength(1);
+    const counts = [...stdout.matchAll(/(\d+) runs? \(seeds? /g)].map(([, count]) => Number(count));
+    expect(counts.reduce((sum, count) => sum + count, 0)).toBe(Number(invalid));
+    expect(widerThan(100, stdout)).toEqual([]);
+    const [, run, seed] = /failed: +run (\d+), with seed (\d+)\n/.exec(stdout) ?? [];
+    expect(Number(seed) - Number(run) + 1).toBe(Number(/seeds: +from (\d+)/.exec(stdout)?.[1] ?? 0));
+    expect(stdout).toMatch(/shrunk: +from .*reproduce: +raft-chaos replay .*report\.html\n$/s);
+  });
 });

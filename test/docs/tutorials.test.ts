@@ -1,10 +1,11 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { needsProgram } from '../support/needs.ts';
 import { captured, pageAt, root } from '../support/pages.ts';
-import { missingFrom, parseTutorial, tutorialAt } from './tutorial.ts';
+import { followTutorial, missingFrom, parseTutorial, tutorialAt } from './tutorial.ts';
 
-/** The last two are followed in tutorials.docker.slow.test.ts. */
+/** The last two are followed in tutorials.docker.test.ts. */
 const tutorials = ['check-a-history', 'node-service', 'your-own-raft', 'your-own-system'];
 
 it('every tutorial has a test', () => {
@@ -45,4 +46,14 @@ describe('your-own-raft', () => {
     const required = captured(pageAt('examples/rafts/hashicorp-raft/go.mod'), /^\t(\S+ v\S+)$/gm);
     expect(modules.map((module) => module.replace('@', ' '))).toEqual(required);
   });
+});
+
+it.runIf(needsProgram('python3', '--version'))('a reader can follow check-a-history', { tags: 'slow' }, async () => {
+  await followTutorial('check-a-history');
+});
+
+it('a reader can follow node-service, without shrinking, whose result depends on the machine load', {
+  tags: 'slow',
+}, async () => {
+  await followTutorial('node-service', { environment: { RAFT_CHAOS_SHRINK: '0' } });
 });

@@ -21,3 +21,11 @@ it('redis-kv prints its usage', () => {
   expect(stderr).toContain('usage: server.js --id NAME');
   expect(status).toBe(2);
 });
+
+it('kv: the store survives a leader restart, and the old leader catches up from a snapshot', { tags: 'slow' }, () => {
+  const { status, stdout, stderr } = run('kv/main.js');
+  expect(stderr).toBe('');
+  expect(stdout).toContain('500 increments were applied, each exactly once');
+  expect(stdout).toMatch(/restarted and caught up from a snapshot: 501 changes/);
+  expect(status).toBe(0);
+});

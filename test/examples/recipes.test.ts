@@ -1,5 +1,66 @@
-import { afterEach, expect, it } from 'vitest';
-import { type Recipes, sources } from './recipes.fixtures.ts';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, describe, expect, it } from 'vitest';
+import { freeAddresses } from '../../examples/library/addresses.ts';
+
+const root = join(import.meta.dirname, '../..');
+const programs = readFileSync(join(root, 'docs/guides/recipes.md'), 'utf8').matchAll(/^```js (\S+)\n(.*?)^```$/gms);
+const sources = new Map([...programs].map(([, name = '', text = '']) => [name, text]));
+
+/** Runs the programs of docs/guides/recipes.md in a temporary folder, and collects their output. */
+class Recipes {
+  readonly lines: string[] = [];
+  readonly #folder = mkdtempSync(join(tmpdir(), 'recipes-'));
+  readonly #processes = new Map<string, ChildProcess>();
+
+  static async create(): Promise<Recipes> {
+    const recipes = new Recipes();
+    const addresses = await freeAddresses(3);
+    for (const [name, text] of sources) {
+      const source = text.replace(/127\.0\.0\.1:700(\d)/g, (_, number) => addresses[number - 1] ?? '');
+      writeFileSync(join(recipes.#folder, name), source);
+    }
+    mkdirSync(join(recipes.#folder, 'node_modules'));
+    symlinkSync(root, join(recipes.#folder, 'node_modules/raft-chaos'));
+    const sqlite = 'node_modules/node-sqlite3-wasm';
+    symlinkSync(join(root, sqlite), join(recipes.#folder, sqlite));
+    return recipes;
+  }
+
+  start(program: string, node: string, ...args: string[]): void {
+    const child = spawn(process.execPath, [program, node, ...args], { cwd: this.#folder });
+    this.#processes.set(node, child);
+    child.stdout.on('data', (text) => this.lines.push(...String(text).trim().split('\n')));
+    child.stderr.on('data', (text) => this.lines.push(`error of ${node}: ${text}`));
+  }
+
+  async kill(node: string): Promise<void> {
+    const child = this.#processes.get(node);
+    const exited = new Promise((resolve) => child?.once('exit', resolve));
+    child?.kill('SIGKILL');
+    await exited;
+    this.#processes.delete(node);
+  }
+
+  /** Waits until `count` lines match, and returns their capture groups. */
+  async waitForLines(pattern: RegExp, count: number): Promise<string[][]> {
+    for (;;) {
+      const matches = this.lines.map((line) => pattern.exec(line)).filter((match) => match !== null);
+      if (matches.length >= count) {
+        return matches.map((match) => match.slice(1));
+      }
+      await sleep(20);
+    }
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#processes.keys()].map((node) => this.kill(node)));
+    rmSync(this.#folder, { recursive: true });
+  }
+}
 
 let recipes: Recipes | null = null;
 afterEach(async () => {
@@ -9,4 +70,85 @@ afterEach(async () => {
 
 it('each recipe has a program that is tested', () => {
   expect([...sources.keys()]).toEqual(['config.mjs', 'lock.mjs', 'jobs.mjs', 'ready.mjs', 'sqlite.mjs']);
+});
+
+const nodes = ['n1', 'n2', 'n3'];
+
+describe('the recipe for', { tags: 'slow' }, () => {
+  it('a lock gives each holder a higher token, even if the previous holder never released it', async () => {
+    recipes = await Recipes.create();
+    for (const node of nodes) {
+      recipes.start('lock.mjs', node);
+    }
+    const held = await recipes.waitForLines(/^(n\d) has token (\d+)$/, 9);
+    for (const node of nodes) {
+      const tokens = held.filter(([holder]) => holder === node).map(([, token]) => Number(token));
+      expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
+    }
+    expect(new Set(held.map(([, token]) => token)).size).toBe(9);
+  });
+
+  it('jobs runs each on the leader, including those submitted to a node that crashed', async () => {
+    recipes = await Recipes.create();
+    const ports = (await freeAddresses(3)).map((address) => address.split(':')[1] ?? '');
+    for (const [index, node] of nodes.entries()) {
+      recipes.start('jobs.mjs', node, ports[index] ?? '');
+    }
+    const add = async (job: string, index: number): Promise<string> => {
+      for (;;) {
+        const url = `http://127.0.0.1:${ports[index]}`;
+        const response = await fetch(url, { method: 'POST', body: JSON.stringify(job) }).catch(() => null);
+        if (response?.ok) {
+          return await response.text();
+        }
+        await sleep(50);
+      }
+    };
+    for (const index of [0, 1, 2]) {
+      expect(await add(`early-${index}`, index)).toBe('waiting\n');
+    }
+    const [[first = ''] = []] = await recipes.waitForLines(/^(n\d) runs early-\d in term \d+$/, 3);
+    await recipes.kill(first);
+    const others = [0, 1, 2].filter((index) => nodes[index] !== first);
+    for (const index of others) {
+      await add(`late-${index}`, index);
+    }
+    const late = await recipes.waitForLines(/^(n\d) runs late-\d in term \d+$/, 2);
+    expect(late.map(([node]) => node)).not.toContain(first);
+    expect(await add('early-0', others[0] ?? 0)).toBe('done\n');
+  });
+
+  it('a readiness probe fails without a quorum, and succeeds with one', async () => {
+    recipes = await Recipes.create();
+    const [address = '', other = ''] = await freeAddresses(2);
+    const probe = () =>
+      fetch(`http://${address}`).then(async (response) => `${response.status} ${await response.text()}`);
+    recipes.start('ready.mjs', 'n1', address.split(':')[1] ?? '');
+    let reply = '';
+    while (reply === '') {
+      reply = await probe().catch(() => '');
+    }
+    // The status is 504 if the read has reached a leader that did not respond in time.
+    const notReady = /^50[34] [a-z-]+\n$/;
+    expect(reply).toMatch(notReady);
+    recipes.start('ready.mjs', 'n2', other.split(':')[1] ?? '');
+    while (notReady.test(reply)) {
+      reply = await probe();
+    }
+    expect(reply).toBe('200 ready\n');
+  });
+
+  it('SQLite applies each change exactly once, even after a kill or a snapshot install', async () => {
+    recipes = await Recipes.create();
+    for (const node of ['n1', 'n2']) {
+      recipes.start('sqlite.mjs', node);
+    }
+    await recipes.waitForLines(/visits$/, 2);
+    recipes.start('sqlite.mjs', 'n3');
+    expect((await recipes.waitForLines(/^n3 has (\d+) visits$/, 1)).at(-1)).toEqual(['45']);
+    await recipes.kill('n3');
+    recipes.start('sqlite.mjs', 'n3');
+    expect((await recipes.waitForLines(/^n3 has (\d+) visits$/, 2)).at(-1)).toEqual(['60']);
+    expect(recipes.lines.filter((line) => line.startsWith('error'))).toEqual([]);
+  });
 });

@@ -3,7 +3,7 @@ import { KubernetesCluster } from '../../src/cluster/kubernetes/kubernetes-clust
 import { podOfNode } from '../../src/cluster/kubernetes/stateful-set.ts';
 import { raft } from '../../src/node/raft.ts';
 import { clusterConformance } from '../cluster/conformance.ts';
-import { log, newRunId } from '../cluster/docker-support.ts';
+import { log, newRunId } from '../cluster/docker/support.ts';
 import { signalContainer, TestNamespace } from './namespace.ts';
 
 const namespace = new TestNamespace();

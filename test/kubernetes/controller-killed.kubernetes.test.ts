@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { readOrEmpty } from '../../src/cluster/agent/processes.ts';
 import type { PodObject } from '../../src/cluster/kubernetes/pod-object.ts';
 import { start } from '../cli/command-line.ts';
-import { processesOf, until } from '../cluster/docker-support.ts';
+import { processesOf, until } from '../cluster/docker/support.ts';
 import { TestNamespace } from './namespace.ts';
 
 const cleanupTimeoutMs = 40_000;

@@ -9,7 +9,7 @@ import { Kubectl } from '../../src/cluster/kubernetes/kubectl.ts';
 import type { PodObject } from '../../src/cluster/kubernetes/pod-object.ts';
 import type { RoleName } from '../../src/cluster/kubernetes/rights.ts';
 import { raft } from '../../src/node/raft.ts';
-import { log } from '../cluster/docker-support.ts';
+import { log } from '../cluster/docker/support.ts';
 
 /**
  * A namespace in the cluster of cluster.sh, with a service account that has only the rights that a

@@ -1,8 +1,27 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, type TestOptions } from 'vitest';
 import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
-import { bare, testCounts } from './known-counts.fixtures.ts';
+import { searchDepthFirst } from '../../src/model/depth-first.ts';
+import type { Model } from '../../src/model/model.ts';
 import { dieHard, hanoi, increment, lamps, permutations, slidingPuzzle } from './small-models.ts';
+import { withProperties } from './with-properties.ts';
+
+function bare<State, Action>(model: Model<State, Action>): Model<unknown, unknown> {
+  return withProperties(model, []) as Model<unknown, unknown>;
+}
+
+const large: [string, Model<unknown, unknown>, number][] = [
+  ['sliding puzzle, 3 by 3', bare(slidingPuzzle(3, 3)), 181_440],
+  ['two-phase commit of 5', bare(twoPhaseCommit({ managers: 5, symmetry: false })), 8832],
+];
+
+function testCounts(cases: typeof large, options: TestOptions = {}): void {
+  it.each(cases)('%s', options, (_, model, unique) => {
+    const breadth = searchBreadthFirst(model);
+    expect(breadth).toMatchObject({ unique, stopReason: null });
+    expect(searchDepthFirst(model)).toMatchObject({ unique, states: breadth.states, stopReason: null });
+  });
+}
 
 describe('state counts match known values', () => {
   testCounts([
@@ -16,6 +35,7 @@ describe('state counts match known values', () => {
     ['increment, two threads, symmetry', bare(increment(2, true)), 8],
     ['two-phase commit of 3', bare(twoPhaseCommit({ managers: 3, symmetry: false })), 288],
   ]);
+  testCounts(large, { tags: 'slow' });
 });
 
 describe('depths and paths match known values', () => {
@@ -30,5 +50,9 @@ describe('depths and paths match known values', () => {
   it('a lost update takes four steps', () => {
     const found = searchBreadthFirst(increment(2, false)).findings[0]?.path?.steps.map(({ action }) => action);
     expect(found).toHaveLength(4);
+  });
+
+  it('the farthest arrangement of the 3 by 3 puzzle is 31 moves away', { tags: 'slow' }, () => {
+    expect(searchBreadthFirst(bare(slidingPuzzle(3, 3))).depth).toBe(32);
   });
 });

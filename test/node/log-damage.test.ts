@@ -3,7 +3,7 @@ import { ChaosError } from '../../src/base/errors.ts';
 import { logCorruption, simulatedDirectory } from '../../src/node/simulated-log.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { appending, message, StorageIncarnation } from '../raft/storage-incarnation.ts';
+import { appending, message, StorageIncarnation } from '../raft/storage/storage-incarnation.ts';
 
 /** The disk of a dead node, whose log has several segments. */
 async function deadNode() {

@@ -1,15 +1,24 @@
-import { describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Connection, Listener, Network, TlsOptions } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';
 import { Certificates } from '../../src/raft/certificates.ts';
+import type { RaftConfig } from '../../src/raft/index.ts';
 import { makeAuthority } from '../support/certificates.ts';
-import { endings, openssl, setUp } from './certificates.fixtures.ts';
+import { needsOpenssl } from '../support/needs.ts';
+import { configs, eventually, started } from './rafts.ts';
+
+const openssl = needsOpenssl();
+const endings: (() => void)[] = [];
 
 const hourMs = 3_600_000;
 
-setUp();
+afterEach(() => {
+  for (const end of endings.splice(0)) {
+    end();
+  }
+});
 
 /**
  * A node whose wall clock can be put forward, and which reloads its certificates every 10 ms. They
@@ -178,5 +187,26 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     node.tls = other;
     await sleep(realClock(), 50);
     expect(node.notices).toHaveLength(1);
+  });
+
+  it('are read again every 10 seconds if the configuration has a function', {
+    tags: 'slow',
+    timeout: 120_000,
+  }, async () => {
+    const own = makeAuthority().member('n1');
+    let isMissing = false;
+    const read = () => {
+      if (isMissing) {
+        throw new Error('no such file');
+      }
+      return own;
+    };
+    const notices: string[] = [];
+    const onNotice = (description: string) => void notices.push(description);
+    const [config] = await configs(1, () => ({ tls: read, onNotice }));
+    await started([config as RaftConfig]);
+    isMissing = true;
+    await eventually(() => notices.length > 0);
+    expect(notices).toEqual(['cannot reload certificates, keeping the current ones: tls: no such file']);
   });
 });

@@ -2,8 +2,8 @@ import { describe, expect } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { ChaosError, DeliveredMessage, Raft, StoredPosition } from '../../src/raft/index.ts';
 import { at, names, scenario } from './nodes.ts';
-import { port } from './peers.ts';
 import { bytes, received } from './rafts.ts';
+import { port } from './transport/peers.ts';
 
 const peers = at(...names);
 

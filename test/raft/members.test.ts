@@ -2,8 +2,8 @@ import { expect } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Raft } from '../../src/raft/index.ts';
 import { at, type Nodes, names, scenario } from './nodes.ts';
-import { port } from './peers.ts';
 import { bytes } from './rafts.ts';
+import { port } from './transport/peers.ts';
 
 const peers = at(...names);
 

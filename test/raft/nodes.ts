@@ -6,7 +6,7 @@ import { Raft, type RaftConfig } from '../../src/raft/index.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
-import { port } from './peers.ts';
+import { port } from './transport/peers.ts';
 
 export const names = ['n1', 'n2', 'n3'];
 

@@ -1,10 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { assert } from '../../src/base/assert.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { Raft, type RaftConfig, type StateMachine, type Step, step } from '../../src/raft/index.ts';
+import { Raft, type RaftConfig, RaftError, type StateMachine, type Step, step } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { led } from './operations.fixtures.ts';
 import { bytes, configs, eventually, recorder, started } from './rafts.ts';
+
+/** A cluster of n1, n2 and so on, with n1 as its leader. */
+async function led(count: number, more: (index: number) => Partial<RaftConfig> = () => ({})): Promise<Raft[]> {
+  const rafts = await started(await configs(count, more));
+  await rafts[0]?.transferLeadership('n1');
+  await rafts[0]?.read();
+  return rafts;
+}
 
 describe('transferLeadership', () => {
   it('resolves once the calling node sees the new leader, whichever node receives the request', async () => {
@@ -20,6 +27,25 @@ describe('transferLeadership', () => {
       expect(rafts[requested]?.status().leader, `${to}, asked of ${requested}`).toBe(to);
     }
     expect(rafts[1]?.status()).toMatchObject({ role: 'leader', transferringTo: null });
+  });
+
+  it('rejects for an unknown voter, after the timeout, and when the node is stopped', { tags: 'slow' }, async () => {
+    const rafts = await led(3);
+    for (const raft of rafts) {
+      await expect(raft.transferLeadership('n9')).rejects.toMatchObject({ code: 'not-a-voter' });
+    }
+    await rafts[2]?.stop();
+    const failed = rafts[0]?.transferLeadership('n3');
+    await expect(failed).rejects.toMatchObject({ code: 'transfer-failed' });
+    expect(rafts[0]?.status()).toMatchObject({ leader: 'n1', transferringTo: null });
+    await rafts[1]?.stop();
+    await expect(rafts[0]?.transferLeadership('n2', 1500)).rejects.toBeInstanceOf(RaftError);
+    const waiting = expect(rafts[0]?.transferLeadership('n3')).rejects.toMatchObject({
+      code: 'stopped',
+      definite: false,
+    });
+    await rafts[0]?.stop();
+    await waiting;
   });
 });
 
@@ -49,6 +75,40 @@ describe('status', () => {
     const { lastIndex } = first.status();
     await second.changeMembership({ voters: { n1, n2 } }, { expected: second.status().members });
     expect(first.status().lastIndex).toBe(lastIndex + 1);
+  });
+
+  it('of a leader shows which followers lag and which do not respond', { tags: 'slow' }, async () => {
+    const rafts = await led(3);
+    const [first, , third] = rafts as [Raft, Raft, Raft];
+    await first.broadcast(bytes('m'));
+    await eventually(() => first.status().followers?.every(({ lag }) => lag === 0) ?? false);
+    const { lastIndex, commitIndex } = first.status();
+    expect(commitIndex).toBe(lastIndex);
+    await eventually(() => first.status().durableIndex === lastIndex);
+    expect(first.status()).toMatchObject({
+      self: 'n1',
+      leader: 'n1',
+      position: 1,
+      membersAreCommitted: true,
+      change: null,
+      transferringTo: null,
+      followers: ['n2', 'n3'].map((id) => ({
+        id,
+        role: 'voter',
+        isActive: true,
+        match: lastIndex,
+        lag: 0,
+        snapshot: null,
+      })),
+    });
+    await eventually(() => third.status().position === 1);
+    expect(third.status()).toMatchObject({ role: 'follower', followers: null, lastIndex, position: 1 });
+    await third.stop();
+    for (let count = 0; count < 5; count++) {
+      await first.broadcast(bytes('m'));
+    }
+    await eventually(() => first.status().followers?.[1]?.isActive === false);
+    expect(first.status().followers?.[1]).toMatchObject({ id: 'n3', isActive: false, match: lastIndex, lag: 5 });
   });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { RaftConfig } from '../../src/raft/index.ts';
-import { bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
+import { defaultCompaction, type RaftConfig } from '../../src/raft/index.ts';
+import { aloneInMemory, bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
 
 describe('messages', () => {
   it('are delivered on all nodes in the same order, and again after a restart', async () => {
@@ -53,6 +53,25 @@ describe('messages', () => {
     await (await started(all))[0]?.read();
     expect(texts).toEqual(before);
   });
+
+  it.each(amounts)(
+    'are never compacted if compaction is disabled, however %s',
+    { tags: 'slow' },
+    async (_, half, eachBytes) => {
+      const stateMachine = { ...recorder().machine, apply: () => undefined };
+      await aloneInMemory({ stateMachine, compaction: null }, async (raft) => {
+        const message = bytes('m'.repeat(eachBytes));
+        for (let times = 0; times < 2; times++) {
+          await Promise.all(Array.from({ length: half }, () => raft.broadcast(message)));
+        }
+        expect(await received(raft, 1)).toEqual(['m'.repeat(eachBytes)]);
+        expect(raft.status()).toMatchObject({
+          commitIndex: expect.toSatisfy((index) => index > 2 * half),
+          snapshotIndex: 0,
+        });
+      });
+    },
+  );
 });
 
 describe('a node', () => {
@@ -117,3 +136,12 @@ describe('a node', () => {
     await expect(raft?.read()).rejects.toMatchObject(reason);
   });
 });
+
+/**
+ * Twice `half` is more than is kept without a snapshot by default: in bytes, or in messages, which
+ * takes long.
+ */
+const amounts: [what: string, half: number, eachBytes: number][] = [
+  ['large they are', 9, 4 * 1024 * 1024],
+  ['many there are', defaultCompaction.snapshotEvery / 2 + 500, 1],
+];

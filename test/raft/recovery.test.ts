@@ -3,7 +3,19 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { backUp, type Raft, type RaftConfig, recoverCluster } from '../../src/raft/index.ts';
 import { bytes, configs, eventually, newDirectory, received, recorder, started } from './rafts.ts';
-import { corruptions } from './recovery.fixtures.ts';
+
+/** A cluster of which only the third node survives, with that node's messages. */
+async function corruptions(count: number, more: (index: number) => Partial<RaftConfig> = () => ({})) {
+  const all = await configs(3, more);
+  const rafts = (await started(all)) as [Raft, Raft, Raft];
+  const texts = Array.from({ length: count }, (_, at) => `m${at + 1}`);
+  for (const text of texts) {
+    await rafts[0].broadcast(bytes(text));
+  }
+  await eventually(() => rafts[2].status().position === count);
+  await Promise.all(rafts.map((raft) => raft.stop({ graceful: false })));
+  return { from: (all[2] as RaftConfig).path, texts };
+}
 
 function contents(directory: string): readonly string[] {
   // Inspecting a directory locks it, which leaves a new lock file.
@@ -49,6 +61,21 @@ describe('recoverCluster', () => {
     });
     await expect(recoverCluster({ ...expected, address: 'h' })).rejects.toMatchObject({ code: 'bad-config' });
     await expect(recoverCluster({ ...expected, adress: 'h:1' } as never)).rejects.toMatchObject({ code: 'bad-config' });
+  });
+
+  it('copies the snapshot and the messages after it', { tags: 'slow' }, async () => {
+    const compaction = { snapshotEvery: 10, keptEntries: 2 };
+    const { from, texts } = await corruptions(25, () => ({ stateMachine: recorder().machine, compaction }));
+    expect(readdirSync(from).some((name) => name.endsWith('.snap'))).toBe(true);
+    const { texts: state, machine } = recorder();
+    const [config] = (await configs(1, () => ({ clusterId: 'new', stateMachine: machine }))) as [
+      RaftConfig & { peers: Record<string, string> },
+    ];
+    const address = config.peers['n1'] ?? '';
+    await recoverCluster({ from, path: config.path, self: 'n1', address, clusterId: 'new' });
+    const [raft] = (await started([config])) as [Raft];
+    expect(await raft.read()).toBe(25);
+    expect(state).toEqual(texts);
   });
 });
 

@@ -1,6 +1,21 @@
+import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { bytes, eventually } from './rafts.ts';
-import { withoutThird } from './removed.fixtures.ts';
+import type { Notice, Raft, RaftConfig } from '../../src/raft/index.ts';
+import { bytes, configs, eventually, node, started } from './rafts.ts';
+
+type Named = RaftConfig & { readonly peers: Record<string, string>; readonly path: string };
+
+/** Three nodes, of which the third has been removed, with each node's notices. */
+async function withoutThird() {
+  const notices: Record<string, (Notice & { what: string })[]> = { n1: [], n2: [], n3: [] };
+  const all = (await configs(3, (index) => ({
+    onNotice: (description, notice) => void notices[`n${index + 1}`]?.push({ what: description, ...notice }),
+  }))) as [Named, Named, Named];
+  const rafts = (await started(all)) as [Raft, Raft, Raft];
+  const { n1, n2 } = all[0].peers as { n1: string; n2: string };
+  await rafts[0].changeMembership({ voters: { n1, n2 } }, { expected: rafts[0].status().members });
+  return { all, rafts, notices };
+}
 
 it('a removed node reports that in its status, in a notice and to its clients', async () => {
   const { all, rafts, notices } = await withoutThird();
@@ -14,4 +29,19 @@ it('a removed node reports that in its status, in a notice and to its clients', 
   await first.changeMembership({ voters: all[0].peers }, { expected: first.status().members });
   expect(await third.broadcast(bytes('back'))).toBeGreaterThan(0);
   expect(third.status().isRemoved).toBe(false);
+});
+
+it('a node that has lost its directory is told why its old name is rejected', { tags: 'slow' }, async () => {
+  const { all, rafts, notices } = await withoutThird();
+  const [first, , third] = rafts;
+  await third.stop();
+  rmSync(all[2].path, { recursive: true });
+  await node({ ...all[2], join: true }).start();
+  await expect(
+    first.changeMembership({ voters: all[0].peers }, { expected: first.status().members, timeoutMs: 2000 }),
+  ).rejects.toThrow();
+  const reasons = notices['n3']
+    ?.filter(({ code }) => code === 'directory-mismatch')
+    .map(({ what: description }) => description);
+  expect(reasons?.join()).toContain('Rejoin n3 under a new name');
 });

@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { resetFaults } from '../../src/base/ports/conditions.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { redis } from '../../src/simulator/databases/redis.ts';
 import { root } from '../support/pages.ts';
 import { drawnSpecOf, nemesesIn, type TestRequest } from '../support/spec.ts';
@@ -85,4 +87,25 @@ it('resets and cuts the links between programs, but not those of the built-in no
   // Its own outages are measured in election timeouts.
   const others = builtIn.filter(({ scenario }) => scenario !== 'long-outage');
   expect(others.flatMap(nemesesIn).join()).not.toContain('at=');
+});
+
+describe('after an outage', { tags: 'slow', timeout: 120_000 }, () => {
+  /** The seeds that kill the dependency for 20 and for 70 seconds. */
+  const short = 6;
+  const long = 54;
+  async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
+    const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/worker.mjs'));
+    const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed);
+    const { valid, anomalies } = (await simulateRun(spec, { system: system.definition })).results;
+    return valid === true ? [] : [valid, ...new Set(anomalies.map(({ kind }) => kind))];
+  }
+
+  it('a worker that has given up is named', async () => {
+    expect(await anomaliesOf('bad-gives-up', short)).toEqual([false, 'not-resumed', 'lost']);
+  });
+
+  it('a client gets the time to back off', async () => {
+    expect(await anomaliesOf('ok-backoff', long)).toEqual([]);
+    expect(await anomaliesOf('ok-backoff', long, { recoveryTimeoutMs: 30_000 })).toContain('no-recovery');
+  });
 });

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, type TestOptions } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { type CommandResult, run, runInProcess } from '../cli/command-line.ts';
@@ -62,19 +62,17 @@ export function invocations({ history }: Outcome): readonly Operation[] {
 export function describeSettings(
   backend: Backend,
   tables: Readonly<Record<string, Readonly<Record<string, Case>>>>,
-  isSelected: (setting: string) => boolean,
+  optionsOf: (setting: string) => TestOptions,
 ): void {
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
   const runner = createRunner(backend, directory);
   for (const [title, cases] of Object.entries(tables)) {
-    const selected = Object.entries(cases).filter(([name]) => isSelected(`${title} ${name}`));
-    if (selected.length === 0) {
-      continue;
-    }
     describe(`${title} on the ${backend} backend`, () => {
-      for (const [name, check] of selected) {
-        it(`${name} takes effect or is rejected`, () => (typeof check === 'function' ? check : check[backend])(runner));
+      for (const [name, check] of Object.entries(cases)) {
+        it(`${name} takes effect or is rejected`, optionsOf(`${title} ${name}`), () =>
+          (typeof check === 'function' ? check : check[backend])(runner),
+        );
       }
     });
   }

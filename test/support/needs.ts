@@ -6,8 +6,8 @@ import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { findPrograms } from '../../src/simulator/databases/postgres/installed/programs.ts';
 
 /**
- * Checks whether a test can run on this machine. If something is missing, the test is skipped with
- * a message; in CI (`CI=true`) that is an error. Use it as
+ * Checks whether a test can run on this machine. If something is missing, the test is skipped, and
+ * the run ends with the remedy; in CI (`CI=true`) that is an error. Use it as
  * `describe.skipIf(!(await needsDocker()))(...)`.
  */
 export async function needsDocker(): Promise<boolean> {
@@ -15,7 +15,7 @@ export async function needsDocker(): Promise<boolean> {
     await connectEngine();
     return true;
   } catch (thrown) {
-    return missing('Docker', (thrown as Error).message);
+    return missing('Docker', `install and start it, or set DOCKER_HOST (${(thrown as Error).message})`);
   }
 }
 
@@ -25,7 +25,10 @@ export function needsChromium(): string | false {
   const candidates = configured
     ? [configured]
     : ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'];
-  return candidates.find((path) => existsSync(path)) ?? missing('Chromium', `not at ${candidates.join(', ')}`);
+  return (
+    candidates.find((path) => existsSync(path)) ??
+    missing('Chromium', 'install it, or set RAFT_CHAOS_CHROMIUM to its path')
+  );
 }
 
 /** Whether redis-cli and redis-benchmark are installed. */
@@ -66,7 +69,7 @@ export function needsNode(version: string): string | false {
 
 /** Whether a program can be run with these arguments. */
 export function needsProgram(name: string, ...args: readonly string[]): boolean {
-  return spawnSync(name, args).status === 0 || missing(name, 'it cannot be run');
+  return spawnSync(name, args).status === 0 || missing(name, 'install it, and add it to PATH');
 }
 
 /** Whether openssl is installed, which creates the certificates for TLS tests. */
@@ -80,23 +83,22 @@ export function needsPostgres(): boolean {
     findPrograms();
     return true;
   } catch (thrown) {
-    return missing('PostgreSQL', (thrown as Error).message);
+    return missing('PostgreSQL', `install its server (${(thrown as Error).message})`);
   }
 }
 
-function missing(need: string, reason: string): false {
+function missing(need: string, remedy: string): false {
   if (process.env['CI'] === 'true') {
-    throw new Error(`a test needs ${need}, so CI fails: ${reason}`);
+    throw new Error(`a test needs ${need}, so CI fails: ${remedy}`);
   }
-  return skip(need, reason);
+  return skip(need, remedy);
 }
 
-/** skipped-setup.ts names a file in RAFT_CHAOS_SKIPPED, and sums it up in its last line. */
-function skip(need: string, reason: string): false {
-  process.stderr.write(`skipped tests that need ${need}: ${reason}\n`);
+/** skipped-setup.ts names a file in RAFT_CHAOS_SKIPPED, and prints each of its lines once. */
+function skip(need: string, remedy: string): false {
   const file = process.env['RAFT_CHAOS_SKIPPED'];
   if (file !== undefined) {
-    appendFileSync(file, `${need}\n`);
+    appendFileSync(file, `  ${need}: ${remedy.replaceAll('\n', ' ')}\n`);
   }
   return false;
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * Ends a test run with a line about what this machine lacks. needs.ts runs in other processes, so
+ * Ends a test run with a list of what this machine lacks. needs.ts runs in other processes, so
  * it lists that in a file.
  */
 export default function setup(): (() => void) | undefined {
@@ -21,7 +21,7 @@ export default function setup(): (() => void) | undefined {
     delete process.env['RAFT_CHAOS_SKIPPED'];
     rmSync(folder, { recursive: true });
     if (needs.length > 0) {
-      process.stdout.write(`Skipped the tests that need what is missing here: ${needs.join(', ')}.\n`);
+      process.stdout.write(`Skipped the tests that need what is missing here:\n${needs.join('\n')}\n`);
     }
   };
 }

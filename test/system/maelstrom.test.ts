@@ -1,16 +1,75 @@
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, readFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { TestedNode } from 'raft-chaos';
-import { describe, expect, it } from 'vitest';
+import { type ClusterInfo, ResponseError, type TestedNode } from 'raft-chaos';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { clients } from '../../systems/maelstrom/clients.ts';
 import { commandOf, imageOf } from '../../systems/maelstrom/program.ts';
 import { Services } from '../../systems/maelstrom/services.ts';
 import { neighbours } from '../../systems/maelstrom/topologies.ts';
 import system from '../../systems/maelstrom.ts';
-import { writeFiles } from '../cli/command-line.ts';
-import { bridges, clusterOf, fixture, openBroadcast, patience, temporaryFolder } from './maelstrom.fixtures.ts';
+import { freePort, writeFiles } from '../cli/command-line.ts';
+import { root } from '../support/pages.ts';
+
+const patience = { timeout: 20_000 };
+const fixture = (name: string) => [process.execPath, join(root, 'test/verdicts/accuracy/maelstrom', name)];
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+function clusterOf(names: readonly string[]): ClusterInfo {
+  const nodes = names.map((name) => ({ name, host: '127.0.0.1' }));
+  return { id: crypto.randomUUID(), nodes, dependencies: [], seed: 1, options: { topology: 'grid' } };
+}
+
+/** Describes bridges on this machine. Each has a `start` function, and a handle for clients. */
+async function bridges(command: readonly string[], names: readonly string[]) {
+  const cluster = clusterOf(names);
+  const nodes = await Promise.all(cluster.nodes.map(async (node) => ({ ...node, port: await freePort() })));
+  const create = async (name: string) => {
+    const port = await freePort();
+    const dataFolder = temporaryFolder();
+    const post = async (path: string, body?: unknown) => {
+      const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', body: JSON.stringify(body) });
+      if (!response.ok) {
+        throw new ResponseError(path, response.status, await response.text());
+      }
+      return response.json();
+    };
+    const node = { name, host: '127.0.0.1', port, get: post, post } as unknown as TestedNode;
+    const config = { self: name, nodes, port, command, dataFolder, stateFile: join(dataFolder, 'state') };
+    const start = () => {
+      const child = spawn(process.execPath, [join(root, 'systems/maelstrom/bridge/main.mjs'), JSON.stringify(config)]);
+      onTestFinished(async () => {
+        if (child.kill('SIGKILL')) {
+          await once(child, 'exit');
+        }
+      });
+      return child;
+    };
+    const ready = () => expect.poll(async () => system.ready?.node?.(node as never, cluster), patience).toBe(null);
+    return { node, start, ready, dataFolder };
+  };
+  const [first, ...others] = await Promise.all(names.map(create));
+  if (first === undefined) {
+    throw new Error('no nodes');
+  }
+  return { cluster, first, last: others.at(-1) ?? first };
+}
+
+interface SetClient {
+  add(element: number): Promise<unknown>;
+  read(): Promise<number[]>;
+}
+
+const openBroadcast = async (node: TestedNode, cluster: ClusterInfo) =>
+  (await clients['maelstrom-broadcast']?.(node, cluster)) as SetClient;
 
 describe('the bridge', () => {
   it('carries messages between nodes, and traces them', async () => {
@@ -45,6 +104,49 @@ describe('the bridge', () => {
     const child = (await bridges(['sh', '-c', `read init; ${script}`], ['n1'])).first.start();
     const [stderr, [code]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
     expect([code, stderr]).toEqual([status, expect.stringContaining(message)]);
+  });
+
+  it('tells ids apart that differ only beyond 53 bits', { tags: 'slow' }, async () => {
+    const script = `while read line; do
+      n=$(echo "$line" | sed 's/.*"msg_id":\\([0-9]*\\).*/\\1/'); src=$(echo "$line" | cut -d'"' -f4); type=$(echo "$line" | cut -d'"' -f14)
+      echo '{"src":"n1","dest":"'$src'","body":{"type":"'$type'_ok","in_reply_to":'$n',"id":900719925474099200'$n'}}'; done`;
+    const { cluster, first } = await bridges(['sh', '-c', script], ['n1']);
+    first.start();
+    await first.ready();
+    const client = await clients['unique-ids']?.(first.node, cluster);
+    expect(await client?.generate()).toContain('9007199254740992001');
+    expect(await client?.generate()).toContain('9007199254740992002');
+  });
+
+  it('loses nothing while a peer is paused', { tags: 'slow' }, async () => {
+    const { cluster, first, last } = await bridges(fixture('bad-send-once.mjs'), ['n1', 'n2']);
+    first.start();
+    const peer = last.start();
+    await Promise.all([first.ready(), last.ready()]);
+    const client = await openBroadcast(first.node, cluster);
+    peer.kill('SIGSTOP');
+    const sent = [1, 2, 3, 4, 5];
+    for (const element of sent) {
+      await client.add(element);
+      // The pause must outlast the time after which a silent link counts as cut.
+      await new Promise((resolve) => setTimeout(resolve, 500));
+    }
+    peer.kill('SIGCONT');
+    await expect.poll((await openBroadcast(last.node, cluster)).read, patience).toEqual(sent);
+  });
+
+  it('repeats init and topology after a restart', { tags: 'slow' }, async () => {
+    const { cluster, first, last } = await bridges(fixture('ok-gossip.mjs'), ['n1', 'n2']);
+    const killed = first.start();
+    last.start();
+    await Promise.all([first.ready(), last.ready()]);
+    const client = await openBroadcast(first.node, cluster);
+    killed.kill('SIGKILL');
+    await once(killed, 'exit');
+    first.start();
+    await first.ready();
+    await client.add(7);
+    await expect.poll((await openBroadcast(last.node, cluster)).read, patience).toEqual([7]);
   });
 });
 

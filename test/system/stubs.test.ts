@@ -4,6 +4,7 @@ import { stubCertificate } from '../../src/base/real/stub-certificate.ts';
 import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { nemesesIn, requestOf, specOf, type TestRequest } from '../support/spec.ts';
+import { testStubErrors } from './stub-cases.ts';
 
 function serviceWith(name: string): TestRequest {
   const clients = { counter: () => ({ add: async () => undefined, read: async () => 0 }) };
@@ -36,4 +37,6 @@ describe('stubs', () => {
     expect(() => specOf({ ...serviceWith('stripe'), nemeses: ['http-errors'] }, 1)).toThrow('has no stub,');
     expect(() => specOf({ ...serviceWith('a.io'), nemeses: ['http-errors:nodes=n1'] }, 1)).toThrow('has no stub n1');
   });
+
+  describe('in a run', { tags: 'slow' }, () => testStubErrors('sim'));
 });

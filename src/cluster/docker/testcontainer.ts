@@ -19,7 +19,7 @@ export interface ContainerSettings {
  * aborts it in the lifecycle callback `beforeContainerCreated`.
  *
  * testcontainers has no getters, so members in brackets are not public. The compiler checks their
- * names, and `test/cluster/testcontainer.docker.test.ts` checks their behavior.
+ * names, and `test/cluster/docker/testcontainer.docker.test.ts` checks their behavior.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
   if (typeof container['createArchiveToCopyToContainer'] !== 'function') {

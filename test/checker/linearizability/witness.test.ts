@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { partitionHistory } from '../../../src/checker/linearizability/calls.ts';
+import { type ObjectCalls, partitionHistory } from '../../../src/checker/linearizability/calls.ts';
 import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { decide } from '../../../src/checker/linearizability/decide.ts';
 import { describeViolation } from '../../../src/checker/linearizability/explain.ts';
@@ -8,11 +8,24 @@ import { casRegister } from '../../../src/checker/linearizability/models/registe
 import { search } from '../../../src/checker/linearizability/search/search.ts';
 import { numberedCalls, prefixUpTo, toProblem } from '../../../src/checker/linearizability/weaken.ts';
 import { findWitness } from '../../../src/checker/linearizability/witness.ts';
+import type { Operation } from '../../../src/history/operation.ts';
 import { scaled } from '../../support/scale.ts';
 import { eventsOfProblem, linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
 import { ok, pending, recorded, unlimited } from './histories.ts';
 import { randomHistory } from './random-histories.ts';
-import { lockedTwice } from './witness.fixtures.ts';
+
+/** A lock that is repeatedly acquired and released, with one double acquire. */
+function lockedTwice(times: number, twiceAfter: number): ObjectCalls {
+  const functions = Array.from({ length: times }, (_, turn) =>
+    turn === twiceAfter ? ['acquire', 'acquire', 'release'] : ['acquire', 'release'],
+  );
+  const history = functions.flat().flatMap((f, number): Operation[] => [
+    { index: 2 * number, type: 'invoke', process: 0, f },
+    { index: 2 * number + 1, type: 'ok', process: 0, f },
+  ]);
+  const model = getModel('mutex');
+  return partitionHistory(history, model, defaultSemantics).parts[0]!;
+}
 
 const histories = scaled(50);
 
@@ -159,5 +172,21 @@ describe('the search for a witness in a long history', () => {
     const part = lockedTwice(40_000, 20_000);
     const witness = findWitness(part.problem, { explained: 40_001 }, unlimited);
     expect(describeViolation(part, witness).operations).toEqual([80_000, 80_001, 80_002, 80_003]);
+  });
+
+  it('stops at the deadline and returns the best witness so far', { tags: 'slow' }, () => {
+    const part = lockedTwice(20_000, 18_000);
+    let steps = 0;
+    const model = {
+      ...part.problem.model,
+      step: (state: unknown, action: unknown) => {
+        steps++;
+        return part.problem.model.step(state, action);
+      },
+    };
+    const timeIsUp = { ...unlimited, deadlineReached: () => true };
+    const witness = findWitness({ ...part.problem, model }, { explained: 36_001 }, timeIsUp);
+    expect(steps).toBe(0);
+    expect(describeViolation(part, witness).operations).toHaveLength(2 * part.problem.calls.length);
   });
 });

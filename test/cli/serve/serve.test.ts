@@ -1,12 +1,88 @@
-import { appendFileSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import type { AxeResults } from 'axe-core';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { LoopbackServer } from '../../../src/base/real/loopback-server.ts';
+import { serveRuns } from '../../../src/cli/serve/server.ts';
+import { findRuns } from '../../../src/controller/store/run-list.ts';
+import { failingNightly, pastNightlyRuns } from '../../nightly/report/fixtures.ts';
+import { SharedPage } from '../../support/browser.ts';
 import { get } from '../../support/get.ts';
-import { begin, end, root, server, setUp, valid } from './serve.fixtures.ts';
+import { needsChromium } from '../../support/needs.ts';
+import { runInProcess } from '../command-line.ts';
+
+let root: string;
+let server: LoopbackServer;
+/** The path of a valid run, as used in URLs. */
+let valid: string;
+
+/** The folder of a running test, with the first lines of its history. */
+function begin(name: string, lines = 60): { readonly path: string; readonly folder: string; readonly rest: string } {
+  const path = `runs/${name}/20991231T000000.000Z`;
+  const folder = join(root, path);
+  mkdirSync(folder, { recursive: true });
+  cpSync(join(root, valid, 'test.json'), join(folder, 'test.json'));
+  const history = readFileSync(join(root, valid, 'history.jsonl'), 'utf8').split('\n');
+  writeFileSync(join(folder, 'history.jsonl'), `${history.slice(0, lines).join('\n')}\n`);
+  // Sets the time of the last change into the future, since a slow test could otherwise make the
+  // run look dead.
+  utimesSync(join(folder, 'history.jsonl'), new Date(), new Date(Date.now() + 1e6));
+  return { path, folder, rest: history.slice(lines).join('\n') };
+}
+
+function end({ folder }: { readonly folder: string }): void {
+  for (const name of ['results.json', 'report.html']) {
+    cpSync(join(root, valid, name), join(folder, name));
+  }
+}
 
 const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">`;
 
-setUp();
+beforeAll(async () => {
+  root = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+  const runs = join(root, 'runs');
+  const common = [
+    'run',
+    '--backend',
+    'sim',
+    '--nemesis',
+    'partition:at=1:for=2',
+    '--time-limit',
+    '4',
+    '--rate',
+    '50',
+    '--runs-dir',
+    runs,
+  ];
+  expect((await runInProcess([...common, '--seed', '1'])).status).toBe(0);
+  expect((await runInProcess([...common, '--seed', '2', '--workload', 'register', '--bug', 'stale-read'])).status).toBe(
+    1,
+  );
+  [valid = ''] = findRuns(runs, 2).map((path) => `runs/${path}`);
+  const nightly = pastNightlyRuns().slice(-1);
+  mkdirSync(join(root, 'nightly', failingNightly().id), { recursive: true });
+  writeFileSync(join(root, 'nightly/history.jsonl'), nightly.map((past) => `${JSON.stringify(past)}\n`).join(''));
+  server = await serveRuns(0, { runs, nightly: join(root, 'nightly') });
+});
+
+afterAll(async () => {
+  await server.close();
+  rmSync(root, { recursive: true });
+});
 
 const body = async (path: string): Promise<string> => (await get(server.url + path)).body;
 
@@ -105,5 +181,59 @@ describe('the report of a running test', () => {
     rmSync(join(folder, 'history.jsonl'));
     expect(await badgeOf(path)).toBe('running');
     rmSync(dirname(folder), { recursive: true });
+  });
+});
+
+const chromiumPath = needsChromium();
+
+describe.skipIf(chromiumPath === false)('in a browser', { tags: 'slow' }, () => {
+  let browser: SharedPage;
+
+  beforeAll(async () => {
+    browser = await SharedPage.launch(chromiumPath);
+  });
+  afterAll(() => browser.close());
+
+  async function open(path: string, width = 1280, colorScheme: 'light' | 'dark' = 'light'): Promise<Page> {
+    return (await browser.open(server.url + path, { width, colorScheme })).page;
+  }
+
+  /** Checks that the page does not scroll sideways and is accessible. */
+  async function expectSound(page: Page): Promise<void> {
+    const { width } = page.viewportSize() ?? { width: 0 };
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+    // The page's policy forbids other scripts, so the accessibility checker is injected through the
+    // browser's debugging interface.
+    await page.evaluate(await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
+    const { violations } = await page.evaluate<AxeResults>('axe.run()');
+    expect(violations.map(({ impact, id, nodes }) => `${impact} ${id}: ${nodes[0]?.html}`)).toEqual([]);
+  }
+
+  it.each([
+    [1280, 'light'],
+    [390, 'dark'],
+  ] as const)('keeps the selection while a running test becomes its report, at %i px', async (width, colorScheme) => {
+    const run = begin('live', 200);
+    const page = await open('', width, colorScheme);
+    await expectSound(page);
+    await page.click('a[href*="/live/"]');
+    await page.uncheck('#refresh');
+    await expectSound(page);
+    await page.getByRole('button', { name: 'Zoom in' }).click();
+    const selected = await page.evaluate<string>('location.hash');
+    expect(selected).toMatch(/from=.*to=/);
+    end(run);
+    await page.check('#refresh');
+    await page.locator('.badge.valid').waitFor();
+    expect(await page.evaluate('location.hash')).toBe(selected);
+    rmSync(dirname(run.folder), { recursive: true });
+  });
+
+  it('lets the scripts of a report draw charts, but not read other runs', async () => {
+    const page = await open(`${valid}/report.html`);
+    expect(await page.evaluate('raftChaos.charts.latency !== undefined')).toBe(true);
+    expect(await page.evaluate('self.origin')).toBe('null');
+    const asked = `fetch('${server.url}').then(() => 'read', () => 'refused')`;
+    expect(await page.evaluate(asked)).toBe('refused');
   });
 });

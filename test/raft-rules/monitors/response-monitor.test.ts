@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { MessageTrace, TraceEvent } from '../../../src/raft-rules/trace.ts';
-import { violationsIn } from './trace-monitor.fixtures.ts';
+import { violationsIn } from './violations.ts';
 
 const line = { time: 0, node: 'n1', boot: 1 };
 const message = { ...line, id: '', term: 3, index: null, from: 'n2', to: 'n1' };

@@ -1,10 +1,26 @@
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
+import { codeCacheFolder } from '../../../src/simulator/nodejs/code-cache.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import { skippedPreparations } from '../../../src/system/definition.ts';
-import { withDirectory } from '../../cli/command-line.ts';
-import { type Files, write } from './migrations.fixtures.ts';
+import { run, withDirectory } from '../../cli/command-line.ts';
+import { needsPostgres } from '../../support/needs.ts';
+
+type Files = Readonly<Record<string, string>>;
+
+function write(folder: string, files: Files): string {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+  return folder;
+}
 
 it('warns that a Compose project gets no migrations', () => {
   const system = defineSystem({
@@ -61,4 +77,129 @@ it.each<[string, Files]>([
   ['does not begin with a version', { '1_a.sql': '', 'schema.sql': '' }],
 ])('refuses a folder: %s', (message, files) =>
   withDirectory(async (folder) => expect(() => readMigrations(write(folder, files))).toThrow(message)),
+);
+
+/** Runs a service whose IDs begin with the row that the migrations have put into the table `t`. */
+function runService(folder: string, options: string) {
+  write(folder, {
+    'package.json': '{}',
+    'server.cjs': `const pool = new (require('pg').Pool)({ host: process.env.DB_HOST, user: 'app', database: 'shop' });
+      require('http').createServer(async (_, response) => {
+        const { rows } = await pool.query('select v from t');
+        response.setHeader('content-type', 'application/json').end(JSON.stringify(rows[0].v + Math.random()));
+      }).listen(80);`,
+    'system.mjs': `import { defineSystem, postgres } from 'raft-chaos';
+      export default defineSystem({
+        name: 'migrated', program: './server.cjs', port: 80, nodes: 1, environment: () => ({ DB_HOST: 'db' }),
+        dependencies: { db: postgres({ user: 'app', database: 'shop', ${options} }) },
+        clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
+      });`,
+  });
+  const flags = '--backend sim --seed 1 --nemesis none --time-limit 2 --rate 30'.split(' ');
+  return run(['run', '--system', join(folder, 'system.mjs'), '--runs-dir', join(folder, 'runs'), ...flags]);
+}
+
+function withProject(files: Files, test: (folder: string) => Promise<void>) {
+  return withDirectory((folder) => {
+    symlinkSync(join(import.meta.dirname, '../../../node_modules'), join(folder, 'node_modules'));
+    return test(write(folder, files));
+  });
+}
+
+const withServer = it.runIf(needsPostgres());
+
+withServer('commits each migration of a folder on its own', { tags: 'slow', timeout: 120_000 }, () =>
+  withProject(
+    {
+      'm/1.sql': `create type e as enum ('a'); create table t (v e)`,
+      'm/2.sql': `alter type e add value 'b'; set search_path = ''`,
+      'm/3.sql': `insert into t values ('b')`,
+    },
+    async (folder) => {
+      const { status, stderr } = await runService(folder, "migrations: 'm'");
+      expect(status, stderr).toBe(0);
+    },
+  ),
+);
+
+const migrate = `const client = new (require('pg').Client)({ host: process.env.DB_HOST, port: 5432 });
+  require('assert').match(process.env.DIRECT_URL, /@127.0.0.1:/);
+  client.connect().then(() => client.query('create role r; create table t as select gen_random_uuid() v; grant all on t to r')).then(() => client.end());`;
+
+withServer('reuses the result of a command until the project changes', { tags: 'slow', timeout: 180_000 }, () =>
+  withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://production/shop"' }, async (folder) => {
+    const history = async (): Promise<string> => {
+      const { status, stderr } = await runService(folder, "migrations: { command: 'node migrate.cjs' }");
+      expect(status, stderr).toBe(0);
+      return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');
+    };
+    write(folder, { '.shared/1.sql': '' });
+    symlinkSync('.shared', join(folder, 'linked'));
+    symlinkSync('.', join(folder, 'cycle'));
+    const first = await history();
+    expect(await history()).toBe(first);
+    write(folder, { 'src/runs/run.entity.ts': '' });
+    const second = await history();
+    expect(second).not.toBe(first);
+    write(folder, { '.shared/2.sql': '' });
+    expect(await history()).not.toBe(second);
+  }),
+);
+
+withServer(
+  'refuses a replay that differs only because the dump was made again',
+  { tags: 'slow', timeout: 240_000 },
+  () =>
+    withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://replayed/shop"' }, async (folder) => {
+      await runService(folder, "migrations: { command: 'node migrate.cjs' }");
+      const original = realpathSync(join(folder, 'runs/latest'));
+      const { project } = JSON.parse(readFileSync(join(original, 'test.json'), 'utf8')).cluster.dumps.db;
+      const cache = codeCacheFolder()!;
+      for (const name of readdirSync(cache).filter((each) => each.startsWith('migrations-'))) {
+        rmSync(join(cache, name, `${project}.sql`), { force: true });
+      }
+
+      const paths = ['--system', join(folder, 'system.mjs'), '--runs-dir', join(folder, 'runs')];
+      const { status, stdout, stderr } = await run(['replay', original, ...paths]);
+      expect(stdout + stderr).toMatch(/other\s+data\s+in\s+db/);
+      expect(status).not.toBe(0);
+    }),
+);
+
+// Without the preload in NODE_OPTIONS, Node.js connects like a tool in any other language.
+const hasNamespaces = spawnSync('unshare', ['-rnm', 'ip', 'link', 'set', 'lo', 'up']).status === 0;
+
+withServer.each(hasNamespaces ? ['node', 'NODE_OPTIONS= node'] : ['node'])(
+  'keeps a command from a real database on another port: %s',
+  { tags: 'slow', timeout: 120_000 },
+  async (tool) => {
+    let connections = 0;
+    const real = createServer((socket) => {
+      connections++;
+      socket.destroy();
+    }).unref();
+    await once(real.listen(0, '127.0.0.1'), 'listening');
+    const { port } = real.address() as AddressInfo;
+    const script = `new (require('pg').Client)({ host: '127.0.0.1', port: ${port} }).connect();`;
+    await withProject({ 'migrate.cjs': script }, async (folder) => {
+      const { stderr } = await runService(folder, `migrations: { command: '${tool} migrate.cjs' }`);
+      real.close();
+      expect(connections).toBe(0);
+      expect(stderr).toContain(`127.0.0.1:${port}`);
+    });
+  },
+);
+
+withServer.each([
+  [`{ command: 'echo broken >&2; exit 3' }`, /status 3.*broken/s],
+  [`{ command: 'sleep 500 &' }`, /without\s+connecting/],
+  [`{ comand: 'true' }`, /did you mean migrations.command/],
+  [`'m'`, /1.sql:\s+syntax/],
+])('gives no verdict if the migrations fail: %s', { tags: 'slow', timeout: 120_000 }, (migrations, message) =>
+  withProject({ 'm/1.sql': 'nonsense' }, async (folder) => {
+    expect(await runService(folder, `migrations: ${migrations}`)).toMatchObject({
+      status: 254,
+      stderr: expect.stringMatching(message),
+    });
+  }),
 );

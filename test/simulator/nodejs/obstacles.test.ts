@@ -1,7 +1,18 @@
 import { expect, it } from 'vitest';
 import { findWorkingProgram } from '../../../src/simulator/nodejs/modules/probes.ts';
-import { moduleOf } from '../../support/tiny-service.ts';
-import { probe, probeWarning, runService } from './obstacles.fixtures.ts';
+import { runInProcess } from '../../cli/command-line.ts';
+import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
+
+/**
+ * Runs a service that executes `startup` from its second line on, and `request` for each request.
+ */
+function runService(startup: string, request = '', files = {}, flags: readonly string[] = []) {
+  const server = serverOf(`const cp = require('child_process');\n${startup}\nfunction extra(n) { ${request} }`);
+  return withService({ 'server.cjs': server, ...files }, (args) => runInProcess([...args, ...flags]));
+}
+
+const probe = "try { cp.execSync('git rev-parse HEAD'); } catch {}";
+const probeWarning = /`git` failed as if it were not installed\s+\(called at server.cjs:2:\d+\)/;
 
 it.each([
   ['/usr/bin/ffmpeg -version', undefined],
@@ -87,4 +98,8 @@ it('lists the obstacles of all programs at once', async () => {
     expect(stderr).toMatch(item);
   }
   expect(status).toBe(254);
+});
+
+it('lists a probe in the verdict of a swarm', { tags: 'slow' }, async () => {
+  expect((await runService(probe, '', {}, ['--seeds', '3'])).stdout).toMatch(probeWarning);
 });

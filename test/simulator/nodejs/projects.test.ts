@@ -1,12 +1,25 @@
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { loadModule } from '../../../src/controller/spec/load-module.ts';
 import { parseNodeOptions } from '../../../src/simulator/nodejs/node-options.ts';
 import { TypeScriptCompiler } from '../../../src/simulator/nodejs/typescript-compiler.ts';
 import { writeFiles } from '../../cli/command-line.ts';
-import { withProgramFiles } from '../../support/sim-programs.ts';
-import { type Files, runOnNode, simulate, tsconfig } from './projects.fixtures.ts';
+import { runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
+
+type Files = Readonly<Record<string, string>>;
+
+async function simulate(folder: string, program: string, environment: Files = {}): Promise<string[]> {
+  const lines = await runSimulated({ n1: join(folder, program) }, { environment });
+  return lines.map((line) => line.replace(/^\S+ n1: /, ''));
+}
+
+function runOnNode(cwd: string, program: string, env: Files = {}): string[] {
+  return execFileSync(process.execPath, [program], { cwd, env, encoding: 'utf8' }).trimEnd().split('\n');
+}
+const tsconfig = (compilerOptions: object, rest = {}): string => JSON.stringify({ compilerOptions, ...rest });
 
 const outputOf = (program: string, files: Files) => withProgramFiles(files, (folder) => simulate(folder, program));
 
@@ -90,6 +103,45 @@ import('libs/b').then(({ b }) => console.log(new Error(String(a + b)).stack));`,
       expect(compile()).toMatch(/222.*remark/);
       writeFiles(folder, { 'base.json': tsconfig({ removeComments: true }) });
       expect(compile()).not.toContain('remark');
+    });
+  });
+
+  const sources = {
+    'src/types.ts': `export enum Status { Paid = 'paid' }
+export const enum Limit { Max = 3 }
+export type Id = number;
+export interface Shape { id: Id }
+export class Service {}`,
+    'src/index.ts': "export { Status, Limit, Id, Shape, Service } from './types.js';",
+    'src/main.ts': `import { Status, Limit, Id, Shape, Service } from './index.js';
+Object.assign(Reflect, { metadata: (key: string, type: any) => () => console.log(key, [type].flat().map((each) => each?.name)) });
+const Field = (): any => () => {};
+@Field() class Order {
+  @Field() status!: Status;
+  @Field() id: Id = Limit.Max;
+  @Field() shape?: Shape;
+  @Field() note!: string | null;
+  @Field() date!: Date;
+  constructor(@Field() readonly service?: Service) {}
+}
+console.log(JSON.stringify(Object.entries(new Order())));`,
+  };
+
+  it.each([
+    ['commonjs', { module: 'commonjs', target: 'es2021', strict: false }],
+    ['commonjs', { module: 'nodenext', target: 'es2023' }],
+    ['module', { module: 'nodenext', target: 'es2023', useDefineForClassFields: false }],
+  ])('behaves as after tsc, in a %s package with %j', { tags: 'slow' }, (type, options) => {
+    const files = {
+      'package.json': JSON.stringify({ type }),
+      'base.json': `// A comment\n${tsconfig({ experimentalDecorators: true, emitDecoratorMetadata: true })}`,
+      'tsconfig.json': tsconfig({ ...options, outDir: 'dist', rootDir: 'src', noCheck: true }, { extends: './base' }),
+    };
+    return withProgramFiles({ ...sources, ...files }, async (folder) => {
+      const simulated = await simulate(folder, 'src/main.ts');
+      execFileSync(process.execPath, [createRequire(import.meta.url).resolve('typescript/bin/tsc'), '-p', folder]);
+      expect(simulated).toEqual(runOnNode(folder, 'dist/main.js'));
+      expect(simulated[0]).toBe("design:type [ 'String' ]");
     });
   });
 });

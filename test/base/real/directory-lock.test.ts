@@ -1,0 +1,123 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { scaled } from '../../support/scale.ts';
+
+const rounds = scaled(1, 3);
+let root = '';
+const children = new Set<ChildProcess>();
+
+/** A process that tries to acquire the lock, and the result that it reported. */
+async function holder(directory: string): Promise<{ child: ChildProcess; said: string }> {
+  const child = spawn(process.execPath, [join(import.meta.dirname, 'lock-holder.mjs'), root, directory], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  children.add(child);
+  const [said] = (await once(createInterface({ input: child.stdout }), 'line')) as [string];
+  return { child, said };
+}
+
+async function killed(child: ChildProcess): Promise<void> {
+  children.delete(child);
+  if (child.exitCode !== null || child.signalCode !== null) {
+    return;
+  }
+  child.kill('SIGKILL');
+  await once(child, 'exit');
+}
+
+const longPath = `${'a-long-name/'.repeat(12)}data`;
+
+function testExclusion(directory: string): void {
+  it('is exclusive, and free as soon as its holder is killed', async () => {
+    let { child, said } = await holder(directory);
+    expect(said).toBe('locked');
+    for (let round = 0; round < rounds; round++) {
+      expect((await holder(directory)).said).toBe('directory-in-use');
+      await killed(child);
+      ({ child, said } = await holder(directory));
+      expect(said).toBe('locked');
+    }
+    // Only one lock file is left.
+    expect(readdirSync(join(root, directory))).toEqual([`lock-${rounds + 1}`]);
+  });
+}
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'raft-chaos-lock-'));
+});
+
+afterEach(async () => {
+  await Promise.all([...children].map(killed));
+  rmSync(root, { recursive: true });
+});
+
+describe.each([longPath])('a lock on the directory %s', (directory) => {
+  beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
+
+  testExclusion(directory);
+});
+
+/** The process releases the lock and exits. */
+async function released(child: ChildProcess): Promise<void> {
+  child.stdin?.end();
+  await once(child, 'exit');
+  children.delete(child);
+}
+
+describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }, (directory) => {
+  beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
+
+  testExclusion(directory);
+
+  it('leaves a copyable directory after release, even if earlier holders were killed', async () => {
+    await killed((await holder(directory)).child);
+    const { child } = await holder(directory);
+    await released(child);
+    cpSync(join(root, directory), join(root, 'copy'), { recursive: true });
+    expect(readdirSync(join(root, 'copy'))).toEqual(['lock-2']);
+    for (const each of [directory, 'copy']) {
+      expect((await holder(each)).said).toBe('locked');
+    }
+  });
+
+  it('goes to exactly one concurrent contender after release', async () => {
+    let { child } = await holder(directory);
+    for (let round = 0; round < rounds; round++) {
+      const starters = Array.from({ length: 5 }, () => holder(directory));
+      const freed = released(child);
+      const holders = (await Promise.all(starters)).filter(({ said }) => said === 'locked');
+      await freed;
+      expect(holders.length).toBeLessThanOrEqual(1);
+      child = holders[0]?.child ?? (await holder(directory)).child;
+    }
+  });
+
+  it('stays with the holder of a recreated directory when the old holder releases', async () => {
+    const { child } = await holder(directory);
+    rmSync(join(root, directory), { recursive: true });
+    mkdirSync(join(root, directory));
+    expect((await holder(directory)).said).toBe('locked');
+    await released(child);
+    expect((await holder(directory)).said).toBe('directory-in-use');
+  });
+
+  it('stays with a paused process', async () => {
+    const { child } = await holder(directory);
+    child.kill('SIGSTOP');
+    expect((await holder(directory)).said).toBe('directory-in-use');
+  });
+
+  it('goes to exactly one of several processes that find the holder dead', async () => {
+    for (let round = 0; round < rounds; round++) {
+      const starters = await Promise.all(Array.from({ length: 6 }, () => holder(directory)));
+      const words = starters.map(({ said }) => said);
+      expect(words.toSorted()).toEqual([...new Array<string>(5).fill('directory-in-use'), 'locked']);
+      await Promise.all(starters.map(({ child }) => killed(child)));
+    }
+  });
+});

@@ -1,0 +1,89 @@
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { generateSystemSource } from '../../../src/cli/compose-system.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
+import { run, withDirectory } from '../command-line.ts';
+
+const packageDirectory = join(import.meta.dirname, '../../..');
+
+it('writes a configuration and a system, and never overwrites files', async () => {
+  await withDirectory(async (directory) => {
+    const first = await run(['init'], {}, directory);
+    expect(first).toMatchObject({ status: 0, stderr: '' });
+    expect(first.stdout).toContain('wrote system.ts');
+    expect(readdirSync(directory).sort()).toEqual(['raft-chaos.config.ts', 'system.ts']);
+    writeFileSync(join(directory, 'system.ts'), 'mine');
+    const second = await run(['init'], {}, directory);
+    expect(second.status).toBe(254);
+    expect(second.stderr).toContain('refusing to overwrite raft-chaos.config.ts, system.ts');
+    expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toBe('mine');
+  });
+});
+
+const shop = `
+services:
+  orders: &service
+    build: .
+    deploy: { replicas: 3 }
+    networks: [frontend, backend]
+    depends_on: { db: { condition: service_healthy }, migration: { condition: service_completed_successfully } }
+    healthcheck: { test: ["CMD", "curl", "-f", "http://localhost:3000/health"] }
+  migration: { <<: *service, deploy: { replicas: 1 }, depends_on: [db] }
+  db: { image: postgres, networks: [backend], ports: ["5432:5432"] }
+  debugger: { image: busybox, profiles: [debug] }
+networks: { frontend: {}, backend: {} }
+`;
+
+it('generates a system definition from a Compose file', async () => {
+  await withDirectory(async (directory) => {
+    writeFileSync(join(directory, 'docker-compose.yml'), `name: shop${shop}`);
+    expect(await run(['init'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
+    mkdirSync(join(directory, 'node_modules'));
+    symlinkSync(packageDirectory, join(directory, 'node_modules', 'raft-chaos'));
+    const { definition: system } = await loadSystem(join(directory, 'system.ts'));
+    expect(system).toMatchObject({
+      name: 'shop',
+      image: { compose: 'shop', services: ['orders-1', 'orders-2', 'orders-3', 'db'] },
+      dependencies: { db: { survives: ['kill'] } },
+      port: 3000,
+    });
+    expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toContain("node.get('/health')");
+  });
+});
+
+it.each([
+  ['its name', 'api: { build: . }, db: { build: ./db }', "dependencies: {\n    'db': {},\n  }"],
+  [
+    'its image',
+    'api: { image: shop/redis-api }, store: { image: "bitnami/redis:7" }',
+    "dependencies: {\n    'store': {},\n  }",
+  ],
+  [
+    'a URL',
+    'api: { environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }',
+    "dependencies: {\n    'mail': {},\n  }",
+  ],
+  ['nothing, if all are databases', 'a: { image: redis }, b: { image: redis }', "['a', 'b'] },\n\n  // The port"],
+])('without depends_on, detects a dependency by %s', (_by, services, written) => {
+  expect(generateSystemSource('compose.yaml', `services: { ${services} }`, {})).toContain(written);
+});
+
+it.each([
+  ['keeps its data in memory', 'image: postgres, tmpfs: /var/lib/postgresql/data'],
+  ['has custom settings', 'image: postgres, command: -c fsync=off'],
+  ['is not durable by default', 'image: redis'],
+])('does not let faults kill a database that %s', (_why, fields) => {
+  expect(generateSystemSource('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {})).toContain(
+    "'db': {},",
+  );
+});
+
+it('reports an invalid Compose file, and writes nothing', async () => {
+  await withDirectory(async (directory) => {
+    writeFileSync(join(directory, 'compose.yaml'), 'services: [');
+    const { status, stderr } = await run(['init'], {}, directory);
+    expect([status, stderr]).toEqual([254, expect.stringContaining('compose.yaml: ')]);
+    expect(readdirSync(directory)).toEqual(['compose.yaml']);
+  });
+});

@@ -1,0 +1,67 @@
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import type Docker from 'dockerode';
+import { connectEngine, labelNames } from '../../../src/cluster/docker/engine.ts';
+
+export const log = (line: string): boolean => process.stderr.write(`${line}\n`);
+
+export function newRunId(): string {
+  return `test-${randomBytes(4).toString('hex')}`;
+}
+
+/** Repeats `probe` until it returns something. Errors are ignored. */
+export async function until<T>(what: string, limitMs: number, probe: () => Promise<T | null>): Promise<T> {
+  for (const deadline = Date.now() + limitMs; ; await new Promise((resolve) => setTimeout(resolve, 50))) {
+    const found = await probe().catch(() => null);
+    if (found !== null) {
+      return found;
+    }
+    if (Date.now() > deadline) {
+      throw new Error(`not within ${limitMs} ms: ${what}`);
+    }
+  }
+}
+
+/** The names of all containers, volumes and networks of a run, or of all runs. */
+export async function leftovers(docker: Docker, runId?: string): Promise<string[]> {
+  const filters = { label: [runId === undefined ? labelNames.run : `${labelNames.run}=${runId}`] };
+  const containers = await docker.listContainers({ all: true, filters });
+  const networks = await docker.listNetworks({ filters });
+  const { Volumes } = await docker.listVolumes({ filters });
+  return [
+    ...containers.flatMap((container) => container.Names),
+    ...networks.map((network) => network.Name),
+    ...(Volumes ?? []).map((volume) => volume.Name),
+  ];
+}
+
+/** The processes on this machine that have the run's id in their arguments. */
+export function processesOf(runId: string): { pid: number; command: string }[] {
+  return readdirSync('/proc').flatMap((name) => {
+    if (!/^\d+$/.test(name) || Number(name) === process.pid) {
+      return [];
+    }
+    try {
+      // A zombie process has no arguments. It has exited, but its parent has not reaped it yet.
+      const command = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
+      return command.includes(runId) ? [{ pid: Number(name), command }] : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+export async function containerOf(runId: string, node: string, role: 'node' | 'agent'): Promise<Docker.Container> {
+  const { docker } = await connectEngine();
+  const label = [`${labelNames.run}=${runId}`, `${labelNames.node}=${node}`, `${labelNames.role}=${role}`];
+  const [found] = await docker.listContainers({ all: true, filters: { label } });
+  if (found === undefined) {
+    throw new Error(`no ${role} container of ${node}`);
+  }
+  return docker.getContainer(found.Id);
+}
+
+/** Kills a container through the engine, without the cluster's knowledge. */
+export async function killContainer(runId: string, node: string, role: 'node' | 'agent' = 'node'): Promise<void> {
+  await (await containerOf(runId, node, role)).kill();
+}

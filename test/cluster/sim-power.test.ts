@@ -1,3 +1,0 @@
-import { testPowerLoss } from './sim-power.fixtures.ts';
-
-testPowerLoss(['running']);

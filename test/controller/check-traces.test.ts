@@ -1,5 +1,0 @@
-import { setUp, smallSpec, testCorrectTraces } from './check-traces.fixtures.ts';
-
-setUp();
-
-testCorrectTraces([smallSpec]);

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { searchNodeLogs } from '../../../src/controller/check/check-logs.ts';
+import { RunCounters } from '../../../src/controller/run-counters.ts';
+
+it('ignores a crash that is a reaction to an injected disk fault', () => {
+  const tally = new RunCounters();
+  for (const [node, fault] of Object.entries({ n1: 'eio', n2: 'slow' })) {
+    const value = { fault: `disk-${node}`, hit: [node], target: { fault } };
+    tally.count({ process: 'nemesis', type: 'invoke', f: 'start-disk', value });
+  }
+  const lines = ['PANIC:  could not write to log file: Input/output error', 'WARNING: DATA RACE'];
+  const logs = ['n1', 'n2'].map((node) => ({ node, source: 'stderr.log', lines }));
+  const { failing } = searchNodeLogs(logs, {}, tally.damagedNodes);
+  expect(failing.map(({ node, kind }) => `${node} ${kind}`)).toEqual(['n1 data-race', 'n2 crash', 'n2 data-race']);
+  const segfault = { node: 'n1', source: 'stderr.log', lines: ['was terminated by signal 11: Segmentation fault'] };
+  expect(searchNodeLogs([segfault], {}, tally.damagedNodes).failing).toHaveLength(1);
+});

@@ -1,0 +1,126 @@
+import { describe, expect, it } from 'vitest';
+import { idleConnectionNote } from '../../../src/base/ports/network.ts';
+import type { ServerErrors } from '../../../src/checker/health/failed-requests.ts';
+import { MachineLoad } from '../../../src/checker/health/machine.ts';
+import { checkService } from '../../../src/controller/check/check-service.ts';
+import { delayToleranceOf } from '../../../src/controller/monitors/load-monitor.ts';
+import type { NewOperation, OperationError } from '../../../src/history/operation.ts';
+import { specOf } from '../../support/spec.ts';
+
+type Call = readonly (NewOperation & { readonly time: number })[];
+
+let processCount = 0;
+
+function request(atS: number, error?: OperationError, forS = 0.01, f = 'generate'): Call {
+  const common = { process: processCount++, f, node: 'n1' };
+  return [
+    { ...common, type: 'invoke', time: atS * 1e9 },
+    { ...common, time: (atS + forS) * 1e9, ...(error ? { type: 'info', error } : { type: 'ok' }) },
+  ];
+}
+
+function event(f: string, atS: number, value: unknown, forS = 0): Call {
+  return [
+    { process: 'nemesis', type: 'invoke', f, value, time: atS * 1e9 },
+    { process: 'nemesis', type: 'info', f, value, time: (atS + forS) * 1e9 },
+  ];
+}
+
+function fault(name: string, fromS: number, untilS: number, target: object = { nodes: ['db'] }): Call {
+  return [...event(`start-${name}`, fromS, { fault: name, target }), ...event(`stop-${name}`, untilS, { fault: name })];
+}
+
+const status = (code: number, body = 'oops') => ({ code: 'client-error', message: `GET /: status ${code}, "${body}"` });
+const timeout = { code: 'timeout', message: 'n1 did not respond within 2000 ms' };
+const reset = { code: 'connection-lost', message: 'socket hang up' };
+const errorsFrom = (atS: number, length: number) => Array.from({ length }, (_, n) => request(atS + n, status(500)));
+
+/** The node serves its first request at 1 s, and its last at 200 s. */
+function check(calls: readonly Call[], fields: object = {}, serverErrors?: ServerErrors) {
+  const program = { simulate: async () => undefined, port: 80 };
+  const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
+  const dependencies = { db: program, cache: { ...program, optional: true } };
+  const definition = { ...program, name: 'small', nodes: 1, clients, dependencies, ...fields };
+  const spec = specOf({ backend: 'sim', system: { module: './small.ts', definition }, nemeses: [] }, 1);
+  const history = [request(1), ...calls, request(200)]
+    .flat()
+    .sort((a, b) => a.time - b.time)
+    .map((operation, index) => ({ ...operation, index }));
+
+  const checks = checkService(spec, history, new MachineLoad(history, delayToleranceOf(spec)), serverErrors);
+  const anomalies = Object.values(checks.checkers).flatMap((checker) => checker(history).anomalies);
+  return { ...checks, kinds: [...new Set(anomalies.map(({ kind }) => kind))] };
+}
+
+const lateWrites = fault('late-writes', 0, 10);
+const cacheDown = fault('kill', 2, 20, { nodes: ['cache'] });
+const cacheCutOff = fault('partition', 2, 20, { groups: [['cache'], ['n1', 'db']] });
+const load = { timersLateMs: { n1: 1500 }, processorWaitMs: {}, diskWriteMs: {}, pressurePercent: null };
+const busy = event('machine-load', 5, load, 1);
+
+describe('an error of a service', () => {
+  it.each<[string, string, readonly Call[]]>([
+    ['a 500', 'error', [request(5, status(500))]],
+    ['a bug in a route that never works', 'error', [request(5, status(500, 'TypeError: no user'), 0.01, 'read')]],
+    ['a reset', 'error', [request(5, reset)]],
+    ['a timeout among quick responses', 'timeout', [request(5, timeout, 2)]],
+    ['before the fault', 'error', [request(5, status(503)), fault('kill', 6, 7)]],
+    ['long after the fault', 'error', [fault('kill', 2, 3), ...errorsFrom(40, 11)]],
+    ['a few that never let up', 'error', [fault('kill', 2, 3), ...errorsFrom(25, 15)]],
+    ['a deadlock under late writes', 'error', [lateWrites, request(5, status(500, 'deadlock detected'), 1)]],
+    ['while the cache is down', 'error', [cacheDown, request(9, status(500))]],
+    ['while the cache is cut off', 'timeout', [cacheCutOff, request(9, timeout, 2)]],
+    ['a quick 500 on a busy machine', 'error', [busy, request(5, status(500))]],
+  ])('is an anomaly: %s', (_, kind, calls) => expect(check(calls).kinds).toEqual([`unexplained-${kind}`]));
+
+  it.each<[string, readonly Call[]]>([
+    ['a 4xx', [request(5, status(429))]],
+    ['at the start', [request(0.5, status(503))]],
+    ['in a route that may still be connecting', [request(5, status(500, 'TypeError: fetch failed'), 0.01, 'read')]],
+    ['on a node that never recovers', [request(201, status(503))]],
+    ['in flight when the fault begins', [request(5, timeout, 2), fault('pause', 6, 7)]],
+    ['backing off after a long outage', [fault('kill', 2, 42), ...errorsFrom(120, 20)]],
+    ['stale connections', [fault('power', 2, 3), ...errorsFrom(40, 10)]],
+    ['just before a crash', [request(5, reset), event('node-crash', 6, { node: 'n1', exitCode: 1, output: '' })]],
+    ['a keep-alive race', [request(5, { ...reset, message: idleConnectionNote })]],
+    ['timeouts under late writes', [lateWrites, request(5, timeout, 2), request(5, status(500, 'lock timeout'))]],
+    ['a hidden timeout, and its breaker', [lateWrites, request(5, status(500), 0.25), request(6, status(500))]],
+    ['a timeout on a busy machine', [busy, request(5, timeout, 2)]],
+    ['a wait for a lock', [request(2, undefined, 0.01, 'acquire'), request(5, timeout, 2, 'acquire')]],
+    ['as the cache leaves', [cacheDown, request(4, status(500))]],
+    ['while the database is down too', [fault('kill', 2, 20, { nodes: ['cache', 'db'] }), request(9, status(500))]],
+  ])('is explained: %s', (_, calls) => expect(check(calls).kinds).toEqual([]));
+
+  it('is a warning if it is a timeout under overload', () => {
+    const { kinds, warnings } = check([request(4, undefined, 1), request(5, timeout, 2)]);
+    expect([kinds.length, warnings.length]).toEqual([0, 1]);
+  });
+
+  it('may be expected, by what the service has logged, and is still listed', () => {
+    const logged = { time: 5.005e9, request: 'GET /', status: 500, logged: 'Error: conflict k7', source: 'db.js:3' };
+    const { kinds, errors } = check(errorsFrom(5, 1), { expectedErrors: [/conflict/] }, new Map([['n1', [logged]]]));
+    expect(kinds).toEqual([]);
+    expect(errors).toEqual([
+      { message: expect.stringMatching(/status 500.*conflict #$/), source: 'db.js:3', count: 1 },
+    ]);
+  });
+
+  it('is checked in a replicated system only on request', () => {
+    const replicated = { dependencies: {}, nodes: 3 };
+    expect(check(errorsFrom(5, 1), replicated).checkers).toEqual({});
+    expect(check(errorsFrom(5, 1), { ...replicated, expectedErrors: [] }).kinds).toEqual(['unexplained-error']);
+  });
+});
+
+describe('a request that is lost in a graceful shutdown', () => {
+  const value = { node: 'n1', durationNs: 1e9, closedServer: true, wasKilled: false, handles: [] };
+  const calls = (unansweredNs: readonly number[]) => [
+    fault('restart', 5, 7, { nodes: ['n1'], signal: 'term' }),
+    request(4.5, reset, 1),
+    event('shutdown', 6, { ...value, unansweredNs }),
+  ];
+
+  it('is an anomaly if it was accepted', () => expect(check(calls([-0.4e9])).kinds).toEqual(['dropped-request']));
+  it('is none if it was on its way', () => expect(check(calls([])).kinds).toEqual([]));
+  it('is none after another fault', () => expect(check([fault('pause', 2, 3), ...calls([-0.4e9])]).kinds).toEqual([]));
+});

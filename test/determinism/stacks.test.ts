@@ -1,0 +1,32 @@
+// @module-tag slow
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { builtFolder } from '../../src/base/real/package-folder.ts';
+import { run } from '../cli/command-line.ts';
+import { serverOf, withService } from '../support/tiny-service.ts';
+
+/** Prints whole stacks and exits, so that they become the output of a crash in the history. */
+const server = serverOf(`Error.stackTraceLimit = Infinity;
+  const atStartup = new Error('first words').stack;
+  const crash = () => {
+    console.log(new Error('plain').stack);
+    console.log(JSON.stringify([atStartup, new Error('last words').stack]));
+    process.exit(1);
+  };
+  const extra = (n) => void (n === 5 && setTimeout(crash));`);
+
+it('printed stacks make a history depend neither on the install path nor on the command', () =>
+  withService({ 'server.cjs': server }, async (args, folder) => {
+    const swarm = await run([...args, '--seeds', '2', '--shrink', '0', '--rate', '20', '--json']);
+    const { runs } = JSON.parse(swarm.stdout) as { runs: { folder: string; historySha256: string }[] };
+    const stored = runs[0]!;
+
+    const history = readFileSync(join(stored.folder, 'history.jsonl'), 'utf8');
+    expect(history).toContain('last words');
+    expect(history).not.toContain(builtFolder);
+
+    const replay = await run(['replay', stored.folder, '--system', './system.ts', '--json'], {}, folder);
+    expect(new Set(replay.stdout.match(/\b[0-9a-f]{64}\b/g))).toEqual(new Set([stored.historySha256]));
+  }));

@@ -1,0 +1,29 @@
+// @module-tag slow
+
+import { describe, it } from 'vitest';
+import { needsDocker, needsProgram } from '../support/needs.ts';
+import { root } from '../support/pages.ts';
+import { followTutorial } from './tutorial.ts';
+
+describe.runIf(await needsDocker()).concurrent('a reader can follow', () => {
+  it('your-own-system, with a run of 15 s instead of 30 s', async () => {
+    await followTutorial('your-own-system', { environment: { RAFT_CHAOS_TIME_LIMIT: '15', RAFT_CHAOS_SEED: '1' } });
+  });
+
+  // The page's runs take half an hour, and pysyncobj does not fail in each.
+  // `npm run verdicts -- found` reproduces its bugs.
+  it.runIf(needsProgram('go', 'version') && needsProgram('pip', '--version'))(
+    'your-own-raft, with single short runs, and without faults for pysyncobj',
+    async () => {
+      const partition = '--nemesis partition:nodes=n1:at=1:for=1';
+      await followTutorial('your-own-raft', {
+        environment: { RAFT_CHAOS_TIME_LIMIT: '4', RAFT_CHAOS_FINAL_RESTART: 'none', RAFT_CHAOS_SEED: '1' },
+        substitutions: {
+          'hashicorp-raft/system.ts --seeds 5': `hashicorp-raft/system.ts ${partition}`,
+          'pysyncobj/system.ts --seeds 5': 'pysyncobj/system.ts --nemesis none',
+          './my-node': `'${root}/test/verdicts/accuracy/maelstrom/ok-proxy.mjs' --nemesis none`,
+        },
+      });
+    },
+  );
+});

@@ -1,5 +1,0 @@
-import { describe } from 'vitest';
-import { needsDocker } from '../support/needs.ts';
-import { itStrikesExactly } from './actions.fixtures.ts';
-
-describe.skipIf(!(await needsDocker()))('breakpoints in Docker', () => itStrikesExactly('docker'));

@@ -1,0 +1,92 @@
+// @module-tag integration
+
+import { expect, it } from 'vitest';
+import type { FaultRecord } from '../../../src/checker/verdict.ts';
+import type { ScriptedOperation } from '../../../src/controller/script.ts';
+import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
+import { definitionsOf } from '../../../src/controller/spec/user-module.ts';
+import { hardCases } from '../../../src/nemesis/paced/agenda.ts';
+import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
+import { raft } from '../../../src/node/raft.ts';
+import { toScriptedRun } from '../../../src/search/shrink/reductions.ts';
+import type { SystemDefinition } from '../../../src/system/definition.ts';
+import { nemesesIn, requestOf, specOf, type TestRequest } from '../../support/spec.ts';
+
+const light = { backend: 'sim', timeLimitMs: 10_000, rate: 40, systemOptions: { 'snapshot-every': '20' } } as const;
+
+async function run(nemesis: string, overrides: Partial<TestRequest> = {}) {
+  const request = { ...light, nemeses: nemesis.split(','), ...overrides };
+  const { results } = await simulateRun(specOf(request, 1), definitionsOf(requestOf(request)));
+  expect(results.valid, results.summary).toBe(true);
+  const reached = results.hardCases?.filter((played) => played.reached).map(({ name }) => name);
+  return { ...results, reached: new Set(reached) };
+}
+
+const secondsOf = ({ startTime, endTime = 0 }: FaultRecord): number => (endTime - startTime) / 1e9;
+const systemOf = (definition: SystemDefinition) => ({ module: '<other>', definition });
+const { observer: _observer, tuning: _tuning, ...opaque } = raft;
+
+it.each([
+  ['partition', 22_000],
+  ['pause', 10_000],
+  ['kill', 10_000],
+] as const)('%s reaches all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
+  const { reached, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
+  expect(reached).toEqual(
+    new Set(hardCases.filter(({ nemeses }) => nemeses.includes(nemesis)).map(({ name }) => name)),
+  );
+  expect(new Set(faults.flatMap(({ hit }) => hit)).size).toBe(5);
+  expect(stats.byFunction['read-end']?.ok).toBeGreaterThan(20);
+});
+
+it('says so if a case is not reached', async () => {
+  const results = await run('kill', { nodeCount: 3, systemOptions: { 'snapshot-every': 'never' } });
+  expect(results.hardCases).toContainEqual(expect.objectContaining({ name: 'interrupted-catch-up', reached: false }));
+});
+
+it('keeps to the options of a nemesis, and makes some faults long', async () => {
+  const { faults, reached } = await run('kill:target=leader', { nodeCount: 3, timeLimitMs: 15_000, rate: 20 });
+  expect(reached.size).toBe(0);
+  expect(faults.map(({ hit }) => hit)).toEqual(faults.map(({ leader }) => [leader]));
+  expect(faults.length).toBeGreaterThan(6);
+  expect(faults.filter((fault) => secondsOf(fault) > 3.5)).toHaveLength(1);
+});
+
+it('measures a failover of an unknown system, and then plays hard cases by its status', async () => {
+  const { faults, reached } = await run('pause', { system: systemOf(opaque), nodeCount: 3, timeLimitMs: 15_000 });
+  expect(secondsOf(faults[0]!)).toBeGreaterThan(4.9);
+  expect(reached.size).toBe(3);
+});
+
+it('leaves the test of failover to an earlier nemesis with a schedule', async () => {
+  const { faults } = await run('partition:every=8,clock', { system: systemOf(opaque), nodeCount: 3, rate: 20 });
+  expect(faults[0]?.nemesis).toBe('partition');
+  expect(faults[1]?.startTime).toBeGreaterThan(faults[0]!.endTime!);
+});
+
+it('is paced by writes without a status', async () => {
+  const { status: _status, ...system } = opaque;
+  const { faults, reached } = await run('partition', { system: systemOf(system), nodeCount: 3, timeLimitMs: 18_000 });
+  expect(reached.size).toBe(0);
+  expect(faults.filter((fault) => secondsOf(fault) < 3).length).toBeGreaterThan(0);
+  expect(faults.filter((fault) => secondsOf(fault) > 4.9).length).toBeGreaterThan(0);
+});
+
+it('gives every nemesis a turn, even if time is short', async () => {
+  const kinds = nemesesIn(specOf({ backend: 'sim' }, 1));
+  expect(kinds).toEqual(expect.arrayContaining(['pause', 'membership', 'transfer', 'power', 'network']));
+  const { faults } = await run(kinds.join(), { nodeCount: 3 });
+  expect(new Set(faults.map(({ nemesis }) => nemesis))).toEqual(new Set(kinds));
+});
+
+it('is reproduced by its script, from which shrinking starts', async () => {
+  // About half of all seeds differ from their script in the order of simultaneous events.
+  const spec = specOf({ ...light, nemeses: ['partition'], nodeCount: 3 }, 3);
+  const operations: ScriptedOperation[] = [];
+  const original = await simulateUnchecked(spec, { onNextOperation: (operation) => void operations.push(operation) });
+  const faults = extractFaultPlan(original.operations);
+  const rerun = await simulateUnchecked(toScriptedRun(spec, { faults, operations, ending: { kind: 'cut-off' } }));
+  const successes = (output: SimulationOutput) =>
+    output.operations.filter(({ type, time = 0 }) => type === 'ok' && time < 9e9).map(({ value }) => value);
+  expect(successes(rerun)).toEqual(successes(original));
+});

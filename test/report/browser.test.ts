@@ -1,0 +1,320 @@
+// @module-tag integration
+
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import axe from 'axe-core';
+import type { Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
+import { checkRegister } from '../../src/checker/linearizability/register.ts';
+import { renderNightlyJunit } from '../../src/nightly/report/junit.ts';
+import { renderNightlyReport } from '../../src/nightly/report/page.ts';
+import { renderHistoryReport } from '../../src/report/history-page.ts';
+import type { ImportedHistory, RunData } from '../../src/report/input.ts';
+import { renderJunit } from '../../src/report/junit.ts';
+import { renderReport } from '../../src/report/page.ts';
+import { ok, recorded } from '../checker/linearizability/histories.ts';
+import { failingNightly, hostileNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
+import { type OpenedPage, SharedPage } from '../support/browser.ts';
+import { needsChromium } from '../support/needs.ts';
+import { reportInput } from './fixture-input.ts';
+import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';
+
+const chromiumPath = needsChromium();
+const HOSTILE = `</script></style></svg><img src=x onerror="document.title='broken'">`;
+
+const PAGES = {
+  invalid: renderReport(reportInput(lostRun())),
+  valid: renderReport(reportInput(validRun(), { traces: new Map() })),
+  large: renderReport(reportInput(lostRun(1000))),
+  hostile: renderReport(reportInput(hostileRun(HOSTILE))),
+  oneWay: renderReport(reportInput(oneWayRun())),
+  stale: renderHistoryReport(staleHistory()),
+  empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
+  nightly: renderNightlyReport(failingNightly(), pastNightlyRuns(), 'nightly-runs/1'),
+  hostileNightly: renderNightlyReport(
+    hostileNightly(HOSTILE),
+    pastNightlyRuns(hostileNightly(HOSTILE)),
+    'nightly-runs/1',
+  ),
+};
+
+/** From 1 s to 2 s, n1 cannot send to n2. */
+function oneWayRun(): RunData {
+  const run = validRun();
+  const target = { shape: 'one-way', groups: [['n1'], ['n2']] };
+  const injection = {
+    index: 0,
+    time: 0,
+    type: 'invoke',
+    process: 'nemesis',
+    f: 'start-partition',
+    value: { target },
+  } as const;
+  const fault = { ...run.results.faults[0]!, nemesis: 'partition', startTime: 1e9, endTime: 2e9, operations: [0] };
+  return { ...run, operations: run.operations.with(0, injection), results: { ...run.results, faults: [fault] } };
+}
+
+/** One of fifty clients reads a value that was replaced long before. */
+function staleHistory(): ImportedHistory {
+  const writes = Array.from({ length: 50 }, (_, value) => ok('write', value));
+  const operations = recorded(...writes, ok('read', 7));
+  const results = analyzeHistory(operations, { linearizability: checkRegister });
+  return { name: 'stale.jsonl', format: 'jsonl', command: 'raft-chaos check', warnings: [], results, operations };
+}
+
+describe.skipIf(chromiumPath === false)('the report in a browser', () => {
+  let browser: SharedPage;
+  let folder = '';
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'report-page-'));
+    for (const [name, text] of Object.entries(PAGES)) {
+      await writeFile(join(folder, `${name}.html`), text);
+    }
+    browser = await SharedPage.launch(chromiumPath);
+  });
+
+  afterAll(async () => {
+    await browser.close();
+    await rm(folder, { recursive: true });
+  });
+
+  function open(name: keyof typeof PAGES, width: number, colorScheme: 'light' | 'dark' = 'light'): Promise<OpenedPage> {
+    return browser.open(pathToFileURL(join(folder, `${name}.html`)).href, { width, colorScheme });
+  }
+
+  for (const name of Object.keys(PAGES) as (keyof typeof PAGES)[]) {
+    it.each([1280, 390])(`opens (${name}) without errors at a width of %d pixels`, async (width) => {
+      const { page, errors: troubles } = await open(name, width);
+      expect(troubles).toEqual([]);
+      expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+    });
+  }
+
+  it.each(['light', 'dark'] as const)('draws its charts in %s colours', async (scheme) => {
+    const { page } = await open('invalid', 1280, scheme);
+    for (const id of ['throughput', 'latency', 'quantiles']) {
+      expect(await distinctColours(page, id)).toBeGreaterThan(20);
+    }
+  });
+
+  it('draws the trends of recent nightly runs', async () => {
+    const { page } = await open('nightly', 1440, 'dark');
+    for (const id of ['verdicts', 'recovery', 'kind-0']) {
+      expect(await distinctColours(page, id)).toBeGreaterThan(10);
+    }
+  });
+
+  it.each([
+    ['invalid', 1280, 'light'],
+    ['invalid', 390, 'dark'],
+    ['valid', 1280, 'dark'],
+    ['valid', 390, 'light'],
+    ['stale', 390, 'dark'],
+    ['nightly', 390, 'dark'],
+    ['nightly', 1440, 'light'],
+  ] as const)('shuts nobody out (%s, %d pixels, %s)', async (name, width, scheme) => {
+    const { page } = await open(name, width, scheme);
+    await page.evaluate(axe.source);
+    const describeSteps = '({ impact, id, nodes }) => [impact, id, nodes[0].html].join(" ")';
+    const found = `axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations.map(${describeSteps}))`;
+    expect(await page.evaluate(found)).toEqual([]);
+  });
+
+  it.each(['hostile', 'hostileNightly'] as const)('escapes malicious strings (%s)', async (name) => {
+    const { page } = await open(name, 1280);
+    expect(await page.title()).toContain('INVALID');
+    expect(await page.evaluate('document.images.length')).toBe(0);
+    expect(await page.locator('body').textContent()).toContain('<img src=x onerror=');
+  });
+
+  it('aligns the timeline with the charts', async () => {
+    for (const width of [1280, 390]) {
+      const { page } = await open('invalid', width);
+      const [left, right] = (await page.evaluate(`(() => {
+        const { left, right } = raftChaos.charts.latency.chartArea;
+        const canvas = document.getElementById('latency').getBoundingClientRect();
+        const lane = document.querySelector('#overview .lane svg.plot').getBoundingClientRect();
+        return [canvas.left + left - lane.left, canvas.left + right - lane.right];
+      })()`)) as [number, number];
+      expect(Math.abs(left)).toBeLessThan(1.5);
+      expect(Math.abs(right)).toBeLessThan(1.5);
+    }
+  });
+
+  describe.each([
+    [1280, 'light'],
+    [390, 'dark'],
+  ] as const)('the time cursor at %d pixels in %s colours', (width, scheme) => {
+    let page: Page;
+    let errors: string[];
+    const selection = () => Object.fromEntries(new URLSearchParams(new URL(page.url()).hash.slice(1)));
+    const shownRange = () =>
+      page.evaluate<[number, number]>('(({ min, max }) => [min, max])(raftChaos.charts.latency.scales.x)');
+    const cursors = () =>
+      page.evaluate<number[]>(
+        "[...document.querySelectorAll('line.cursor')].map((line) => parseFloat(line.getAttribute('x1')) * 0.3)",
+      );
+    const isOnScreen = async (selector: string) => {
+      const { y, height } = await boxOf(page, selector);
+      return y >= 0 && y + height <= (page.viewportSize()?.height ?? 0);
+    };
+
+    beforeEach(async () => {
+      ({ page, errors } = await open('invalid', width, scheme));
+    });
+
+    afterEach(() => expect(errors).toEqual([]));
+
+    it('is on the first screen with the cause, the fault and the lanes, and stays in view', async () => {
+      await page.setViewportSize({ width, height: width < 640 ? 844 : 720 });
+      for (const selector of ['.finding h2', '.cause', '.finding .swatch', '#lanes']) {
+        expect(await isOnScreen(selector), selector).toBe(true);
+      }
+      await page.click('#sections >> text=Reproduce');
+      expect(await isOnScreen('#timeline')).toBe(true);
+      expect(await isOnScreen('#command')).toBe(true);
+    });
+
+    it('moves to a fault in the charts and lanes, survives a reload, and goes back', async () => {
+      await page.click('#F2 a');
+      await expect.poll(selection).toMatchObject({ item: 'F2' });
+      const { at, from, to } = selection();
+      await page.click('#sections >> text=Charts');
+      await page.reload();
+      expect(await shownRange()).toEqual([Number(from), Number(to)]);
+      expect(await cursors()).toEqual([expect.closeTo(Number(at)), expect.closeTo(Number(at))]);
+      expect(await page.locator('#F2').getAttribute('class')).toBe('selected');
+      await page.goBack();
+      await expect.poll(shownRange).toEqual([0, 30]);
+    });
+
+    it('zooms to an anomaly from the menu, and out again', async () => {
+      await page.selectOption('#view', { label: 'A1 lost' });
+      const [from, to] = await shownRange();
+      expect(to - from).toBeLessThan(7);
+      expect(await page.locator('svg.zoom').first().getAttribute('width')).toBe(`${3000 / (to - from)}%`);
+      await page.click('[data-zoom="2"]');
+      expect((await shownRange())[0]).toBeLessThan(from);
+      await page.click('text=Whole run');
+      expect(await shownRange()).toEqual([0, 30]);
+    });
+
+    it('follows clicks on the timeline: on an anomaly, a fault, and a moment', async () => {
+      await page.locator('#timeline').scrollIntoViewIfNeeded();
+      const tick = await boxOf(page, 'path.ticks');
+      await page.mouse.click(tick.x - 3, tick.y + 8);
+      await expect.poll(selection).toMatchObject({ item: 'A1' });
+      await page.locator('[data-link$="F2"]').click();
+      await expect.poll(selection).toMatchObject({ item: 'F2' });
+      await page.click('#overview .axis');
+      await expect.poll(() => Number(selection()['at'])).toBeCloseTo(15, 0);
+      expect(selection()).not.toHaveProperty('item');
+    });
+
+    it.each(['#overview .axis', '#latency', '#lanes .axis'])('selects a range dragged across %s', async (selector) => {
+      await page.locator(selector).evaluate((element) => element.scrollIntoView({ block: 'center' }));
+      const { x, y, width: size, height } = await boxOf(page, selector);
+      await page.mouse.move(x + 0.7 * size, y + height / 2);
+      await page.mouse.down();
+      await page.mouse.move(x + 0.4 * size, y + height / 2, { steps: 3 });
+      await page.mouse.up();
+      const [from, to] = await shownRange();
+      expect(to - from).toBeGreaterThan(8);
+      expect(to - from).toBeLessThan(12);
+    });
+
+    it('starts at the cause, is moved with the keyboard, and takes the range along', async () => {
+      expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('8.8');
+      await page.getByLabel('Next anomaly').press('Enter');
+      await expect.poll(selection).toMatchObject({ item: 'A1' });
+      await page.getByLabel('Zoom in').press('Enter');
+      for (const key of ['End', 'ArrowLeft']) {
+        await page.locator('#overview').press(key);
+      }
+      expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('29.85');
+      expect(await shownRange()).toEqual([15, 30]);
+    });
+
+    it('describes the operation of a dot, and selects it on a click', async () => {
+      await page.locator('#latency').evaluate((element) => element.scrollIntoView({ block: 'center' }));
+      const box = await boxOf(page, '#latency');
+      const [x, y] = await page.evaluate<[number, number]>(
+        '(({ x, y }) => [x, y])(raftChaos.charts.latency.getDatasetMeta(2).data[0])',
+      );
+      await page.mouse.click(box.x + x, box.y + y);
+      await expect.poll(() => selection()['item']).toMatch(/^op\d+$/);
+      const tooltip = () => page.evaluate('raftChaos.charts.latency.tooltip.body?.[0].lines[0]');
+      await expect.poll(tooltip).toMatch(new RegExp(`^#${selection()['item']?.slice(2)} broadcast m-\\d+ on n\\d$`));
+    });
+
+    it('tolerates nonsense in the URL', async () => {
+      await page.evaluate(`location.hash = ${JSON.stringify(`at=1e99&from=-5&to=1e99&item=${HOSTILE}`)}`);
+      await page.reload();
+      expect(await shownRange()).toEqual([0, 30]);
+      expect(await page.evaluate('document.images.length')).toBe(0);
+    });
+  });
+
+  it('opens a valid run at its first fault, and shows who reaches whom at the cursor', async () => {
+    const { page } = await open('oneWay', 1280);
+    const reach = () => page.locator('#network svg').getAttribute('aria-label');
+    expect(await reach()).toMatch(/^n1 reaches n3.*; n2 reaches n1, n3/);
+    expect(await page.locator('#network .one-way').count()).toBe(1);
+    await page.click('#lanes .axis');
+    await expect.poll(reach).toMatch(/^n1 reaches n2, n3/);
+  });
+
+  it('shows and hides a series from the keyboard', async () => {
+    const { page } = await open('invalid', 1280);
+    const button = page.locator('[data-chart="throughput"]', { hasText: 'fail' });
+    await button.focus();
+    await page.keyboard.press('Enter');
+    expect(await button.getAttribute('aria-pressed')).toBe('false');
+    expect(await page.evaluate('raftChaos.charts.throughput.isDatasetVisible(1)')).toBe(false);
+  });
+
+  it('copies the command', async () => {
+    const { page } = await open('invalid', 1280);
+    await page.click('[data-copies]');
+    await expect.poll(() => page.locator('.copied').textContent()).toMatch(/Copied|Selected/);
+  });
+
+  it('prints everything in light colours', async () => {
+    const { page } = await open('invalid', 1280, 'dark');
+    const background = 'getComputedStyle(document.body).backgroundColor';
+    expect(await page.evaluate(background)).toBe('rgb(20, 23, 27)');
+    await page.evaluate("dispatchEvent(new Event('beforeprint'))");
+    expect(await page.evaluate(background)).toBe('rgb(255, 255, 255)');
+    expect(await page.evaluate("document.querySelectorAll('details:not([open])').length")).toBe(0);
+  });
+
+  it('has a well-formed junit.xml', async () => {
+    const { page } = await open('empty', 1280);
+    const text = `${HOSTILE}\u0000\u001b\ud800 ]]>&`;
+    const ofRuns = [validRun(), lostRun(), emptyRun(), hostileRun(text)].map((run) => renderJunit(run));
+    for (const xml of [...ofRuns, renderNightlyJunit(hostileNightly(text))]) {
+      const parse = `new DOMParser().parseFromString(${JSON.stringify(xml)}, 'application/xml')`;
+      expect(await page.evaluate(`${parse}.querySelector('parsererror')?.textContent ?? ''`)).toBe('');
+    }
+  });
+});
+
+async function boxOf(page: Page, selector: string): Promise<Record<'x' | 'y' | 'width' | 'height', number>> {
+  const box = await page.locator(selector).first().boundingBox();
+  if (box === null) {
+    throw new Error(`${selector} is not visible`);
+  }
+  return box;
+}
+
+function distinctColours(page: Page, id: string): Promise<unknown> {
+  return page.evaluate(`(() => {
+    const canvas = document.getElementById('${id}');
+    const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
+    return new Set(new Uint32Array(data.buffer)).size;
+  })()`);
+}

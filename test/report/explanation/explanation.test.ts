@@ -1,0 +1,648 @@
+import { createHash } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { afterAll, beforeAll, describe, expect, it, type TestOptions } from 'vitest';
+import type { Anomaly } from '../../../src/checker/verdict.ts';
+import { clientPairs, type Pair } from '../../../src/history/operation.ts';
+import { ClusterView } from '../../../src/raft-rules/explanation/cluster-view.ts';
+import { RaftExplainer } from '../../../src/raft-rules/explanation/raft-explainer.ts';
+import type { RecoveredTrace, TraceEvent, TraceLine } from '../../../src/raft-rules/trace.ts';
+import { chooseSteps, maxSteps } from '../../../src/report/explanation/choose-steps.ts';
+import type { RunSteps } from '../../../src/report/explanation/diagram-data.ts';
+import { ExplanationBuilder } from '../../../src/report/explanation/explanation-builder.ts';
+import { describeNoReturn, noReturnNs } from '../../../src/report/explanation/no-return.ts';
+import { responseStep } from '../../../src/report/explanation/operations.ts';
+import { readDiagram } from '../../../src/report/explanation/read-explanation.ts';
+import { StepSampler } from '../../../src/report/explanation/run-steps.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../../src/system/explanation.ts';
+import { simulate } from '../../support/simulate.ts';
+import { drawnSpecOf, specOf } from '../../support/spec.ts';
+import { lostRun } from '../fixture-run.ts';
+
+function unpacked({ packed }: Pick<RunSteps, 'packed'>): ExplanationStep[] {
+  return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+}
+let runsDirectory = '';
+
+// Fast seeds, whose runs include power cuts, kills, membership changes and snapshots.
+const quick = [14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
+const slow = [1, 5, 10, 13, 24].map((seed) => [seed, 15_000] as const);
+
+function testExplanations(cases: readonly (typeof quick | typeof slow)[number][], options: TestOptions = {}): void {
+  it.each(cases)('without a bug (seed %i, %i ms) no step is flagged', options, async (seed, timeLimitMs) => {
+    const run = await simulate(drawnSpecOf({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
+    const pairs = clientPairs(run.operations);
+    const operations = pairs.filter((_, at) => at % Math.ceil(pairs.length / 300) === 0);
+    // The operations of a finding are checked against the traces.
+    const findings = operations.map(({ invocation }) => {
+      return { kind: 'lost', title: '', count: 1, anomalies: [], operations: [invocation.index], faults: [] };
+    });
+    const steps = unpacked((await readDiagram(run.folder, { ...run, results: { ...run.results, findings } })).runSteps);
+    expect(steps.length).toBeGreaterThan(operations.length);
+    expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
+  });
+}
+
+type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
+type TimedEvent = readonly [ms: number, node: string, event: Untimed<TraceEvent>];
+
+const nodes = ['n1', 'n2', 'n3'];
+const anomaly: Anomaly = { kind: 'lost', sentence: 'A message was lost.', operations: [0, 1] };
+
+const emptyFocus: AnomalyFocus = { anomaly, fromNs: 0, untilNs: 0, rule: null, operations: [], cited: new Set() };
+
+function builderFor(focus: AnomalyFocus): ExplanationBuilder {
+  return new ExplanationBuilder(
+    focus,
+    (tell) => new RaftExplainer(new ClusterView(nodes, { isExact: true }), 300, focus, tell),
+  );
+}
+
+/** Client 4 writes through n1 between these times, in milliseconds. */
+function writing(fromMs: number, toMs: number): Pair {
+  const same = { process: 4, f: 'write', key: 'x', value: 5, node: 'n1' };
+  return {
+    invocation: { index: 0, time: fromMs * 1e6, type: 'invoke', ...same },
+    completion: { index: 1, time: toMs * 1e6, type: 'ok', ...same },
+  };
+}
+
+/** The explanation steps for these events and the end of the operation. */
+function explain(
+  events: readonly TimedEvent[],
+  operation: Pair,
+  more: Partial<AnomalyFocus> = {},
+  later: readonly TimedEvent[] = [],
+): readonly ExplanationStep[] {
+  const untilNs = operation.completion?.time ?? 0;
+  const focus: AnomalyFocus = {
+    anomaly,
+    fromNs: 0,
+    untilNs,
+    rule: null,
+    operations: [operation],
+    cited: new Set([0]),
+    ...more,
+  };
+  const builder = builderFor(focus);
+  builder.addInvocation(operation);
+  const add = ([ms, node, event]: TimedEvent) =>
+    builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
+  events.forEach(add);
+  builder.addCompletion(operation);
+  builder.reachAnomaly();
+  later.forEach(add);
+  return builder.finish();
+}
+
+/** The events of an election, with votes from the nodes in `by`. */
+function elected(ms: number, node: string, term: number, by: readonly string[] = ['n3']): TimedEvent[] {
+  const votes = by.map(
+    (from): TimedEvent => [ms, node, message('receive', 'vote', { from, to: node, granted: true, term })],
+  );
+  return [...votes, [ms, node, { event: 'role', role: 'leader', term, leader: node }]];
+}
+
+function message(event: 'send' | 'receive', kind: string, more: object): Untimed<TraceEvent> {
+  const same = { event, id: JSON.stringify(more), kind, term: 2, index: null, from: 'n1', to: 'n2' };
+  return { ...same, ...more } as Untimed<TraceEvent>;
+}
+
+/** The restart of a node, whose disk is empty except for the given values. */
+function recovered(ms: number, node: string, more: Partial<Untimed<RecoveredTrace>>): TimedEvent {
+  const empty = { votedFor: null, term: 0, index: 0, lastTerm: 0, snapshot: 0, terms: [], configurations: [] };
+  return [ms, node, { event: 'recovered', ...empty, ...more }];
+}
+
+function wrongSteps(steps: readonly ExplanationStep[]): string[] {
+  return steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
+}
+
+const write: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary: 'write "x" 5' }] }];
+
+describe('an explanation', () => {
+  it('finds the log entry of an operation, and reports which nodes had it when it was acknowledged', () => {
+    const stored: TimedEvent = [11, 'n1', { event: 'durable', index: 7 }];
+    const steps = explain([...elected(1, 'n1', 2), write, stored], writing(9, 12));
+    expect(steps.map(({ text }) => text)).toMatchSnapshot();
+    expect(steps.map(({ isViolation = false }) => isViolation)).toEqual([false, false, false, false, true]);
+  });
+
+  it('does not flag an entry that a majority has', () => {
+    const onBoth = ['n1', 'n2'].flatMap((node): TimedEvent[] => [
+      [10, node, write[2]],
+      [11, node, { event: 'durable', index: 7 }],
+    ]);
+    const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 0 }];
+    const steps = explain([...elected(1, 'n1', 2), ...onBoth, committed], writing(9, 13));
+    expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
+    expect(steps.map(({ text }) => text)).toMatchSnapshot();
+  });
+
+  it('flags a double vote, two leaders in a term, and the loss of acknowledged entries', () => {
+    const voteFor = (to: string) => message('send', 'vote', { from: 'n3', to, granted: true, term: 2 });
+    const steps = explain(
+      [[1, 'n3', voteFor('n1')], ...elected(2, 'n1', 2), write, [11, 'n3', voteFor('n2')], ...elected(13, 'n2', 2)],
+      writing(9, 14),
+    );
+    expect(wrongSteps(steps)).toHaveLength(3);
+    expect(wrongSteps(steps)).toMatchSnapshot();
+  });
+
+  it.each([
+    ['the traces', 'm'],
+    ['the history, if the message is unknown', undefined],
+  ])('flags a stale read of the end of the log from %s', (_source, missed) => {
+    const same = { process: 4, f: 'read-end', node: 'n3' };
+    const read: Pair = {
+      invocation: { index: 0, time: 20e6, type: 'invoke', ...same },
+      completion: { index: 1, time: 21e6, type: 'ok', value: 0, ...same },
+    };
+    const onBoth = ['n1', 'n2'].flatMap((node): TimedEvent[] => [
+      [10, node, { event: 'append', index: 7, entries: [{ term: 2, summary: 'message "m"' }] }],
+      [11, node, { event: 'durable', index: 7 }],
+    ]);
+    const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 1 }];
+    const stale = { ...anomaly, kind: 'stale-read', details: { position: 1, end: 0, message: missed } };
+    const steps = explain([...elected(1, 'n1', 2), ...onBoth, committed], read, { anomaly: stale });
+    expect(steps.filter(({ isViolation }) => isViolation)).toMatchObject([{ nodes: ['n3'], operation: 1 }]);
+    expect(wrongSteps(steps)).toMatchSnapshot();
+  });
+
+  it('flags a leader without a majority', () => {
+    const steps = explain(elected(1, 'n1', 2, []), writing(9, 12));
+    expect(steps[0]).toMatchObject({ isViolation: true, nodes: ['n1'] });
+    expect(steps[0]?.text).toMatchSnapshot();
+  });
+
+  it('flags a node that does not start an election although a majority would vote for it', () => {
+    const willing = (ms: number): TimedEvent[] => [
+      [ms, 'n1', { event: 'role', role: 'pre-candidate', term: 1, leader: null }],
+      [ms, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n2' })],
+      [ms + 1, 'n1', message('receive', 'prevote', { from: 'n2', to: 'n1', granted: true })],
+    ];
+    const stands: TimedEvent = [3, 'n1', { event: 'role', role: 'candidate', term: 2, leader: null }];
+    const later: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3' })];
+    const wrong = (events: readonly TimedEvent[]) =>
+      explain(events, writing(9, 1000)).filter(({ isViolation }) => isViolation);
+    expect(wrong([...willing(1), stands, later])).toEqual([]);
+    const flagged = wrong([...willing(1), later]);
+    expect(flagged).toMatchObject([{ nodes: ['n1'] }]);
+    expect(wrongSteps(flagged)).toMatchSnapshot();
+  });
+
+  it('ignores stale pre-votes, and does not flag a node killed before it could campaign', () => {
+    const asks: TimedEvent = [2, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n2', term: 3 })];
+    const answer = (term: number): TimedEvent => [
+      3,
+      'n1',
+      message('receive', 'prevote', { from: 'n2', to: 'n1', granted: true, term }),
+    ];
+    const considers: TimedEvent = [1, 'n1', { event: 'role', role: 'pre-candidate', term: 2, leader: null }];
+    const laterEvent: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3', term: 3 })];
+    const starts: TimedEvent = [900, 'n1', { event: 'start', members: nodes, wallMs: 0 }];
+    const wrong = (...events: readonly TimedEvent[]) =>
+      wrongSteps(explain([considers, asks, ...events], writing(9, 1000)));
+    expect(wrong(answer(2), laterEvent)).toEqual([]);
+    expect(wrong(answer(3), starts, recovered(901, 'n1', { term: 2 }))).toEqual([]);
+    expect(wrong(answer(3), laterEvent)).toHaveLength(1);
+  });
+
+  it('resets a restarted node to its persisted state', () => {
+    const ofTerm = (term: number) => ({ event: 'append', index: 4, entries: [{ term, summary: 'no-op' }] }) as const;
+    const steps = explain(
+      [
+        // Neither its vote for itself nor the second entry 4 is stored on disk.
+        [1, 'n3', ofTerm(2)],
+        [2, 'n3', { event: 'truncate', index: 3 }],
+        [2, 'n3', ofTerm(3)],
+        [3, 'n3', { event: 'commit', term: 3, commitIndex: 4, position: 0 }],
+        [4, 'n3', { event: 'role', role: 'candidate', term: 6, leader: null }],
+        recovered(10, 'n3', {
+          ...{ term: 5, index: 4, lastTerm: 2 },
+          terms: [
+            [0, 0],
+            [1, 1],
+            [4, 2],
+          ],
+        }),
+        [11, 'n3', { event: 'role', role: 'follower', term: 6, leader: null }],
+        [11, 'n3', message('send', 'vote', { from: 'n3', to: 'n1', granted: true, term: 6 })],
+        [12, 'n1', ofTerm(3)],
+        ...elected(12, 'n1', 6),
+        [13, 'n3', { event: 'truncate', index: 3 }],
+      ],
+      writing(9, 14),
+    );
+    expect(wrongSteps(steps.filter(({ nodes }) => nodes[0] === 'n3'))).toEqual([]);
+    expect(steps.map(({ text }) => text)).toMatchSnapshot();
+  });
+
+  it('flags a double vote across a restart', () => {
+    const voteFor = (to: string) => message('send', 'vote', { from: 'n3', to, granted: true, term: 2 });
+    const votes: TimedEvent[] = [[1, 'n3', voteFor('n1')], recovered(10, 'n3', { term: 1 }), [11, 'n3', voteFor('n2')]];
+    const steps = explain([...votes, ...elected(12, 'n2', 2)], writing(9, 14));
+    expect(wrongSteps(steps)).not.toEqual([]);
+    expect(wrongSteps(steps)).toMatchSnapshot();
+  });
+
+  describe('a follower that acknowledges', () => {
+    const acknowledged = (index: number, ...events: readonly TimedEvent[]) => {
+      const answer = { index, from: 'n2', to: 'n1' };
+      const steps = explain(
+        [
+          ...elected(1, 'n1', 2),
+          [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }],
+          write,
+          ...events,
+          [12, 'n2', message('send', 'append-accepted', answer)],
+          // A `durable` line may come after the message that relies on it.
+          ...events.flatMap(([ms, ...rest]): TimedEvent[] => (rest[1].event === 'durable' ? [[ms, ...rest]] : [])),
+          [13, 'n1', message('receive', 'append-accepted', answer)],
+        ],
+        writing(9, 14),
+      );
+      return steps.filter(({ from, isViolation }) => from === 'n2' && isViolation);
+    };
+    const stored: TimedEvent = [12, 'n2', { event: 'durable', index: 7 }];
+
+    it('only entries that it has is not flagged', () => {
+      expect(acknowledged(7, [10, 'n2', write[2]], stored)).toEqual([]);
+    });
+
+    it.each<[string, number, TimedEvent[]]>([
+      ['its log ends at 7', 8, [[10, 'n2', write[2]], stored]],
+      [
+        'it has entry 7 of term 1 instead of term 2',
+        7,
+        [[10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, summary: 'no-op' }] }], stored],
+      ],
+      ['its log is durable only up to entry 0', 7, [[10, 'n2', write[2]]]],
+    ])('more than it has is flagged: %s', (_, index, events) => {
+      const flagged = acknowledged(index, ...events);
+      expect(flagged).toMatchObject([{ priority: 1 }]);
+      expect(wrongSteps(flagged)).toMatchSnapshot();
+    });
+  });
+
+  it('reports the acknowledged snapshot index each time that a snapshot is sent', () => {
+    const exchange = (ms: number): TimedEvent[] => {
+      const sent = { id: `s${ms}`, index: 12 };
+      const answer = { id: `a${ms}`, index: 11, from: 'n2', to: 'n1' };
+      return [
+        [ms, 'n1', message('send', 'install-snapshot', sent)],
+        [ms + 1, 'n2', message('receive', 'install-snapshot', sent)],
+        [ms + 2, 'n2', message('send', 'append-accepted', answer)],
+        [ms + 3, 'n1', message('receive', 'append-accepted', answer)],
+      ];
+    };
+    const all = Array.from({ length: 40 }, (_, at) => exchange(10 * at + 10)).flat();
+    const taken: TimedEvent = [
+      5,
+      'n2',
+      { event: 'snapshot', index: 12, position: 0, installed: true, term: 2, members: [] },
+    ];
+    const steps = explain([taken, ...all], writing(1, 500));
+    const messages = chooseSteps(steps, emptyFocus).steps.filter(({ from }) => from !== undefined);
+    expect(messages.map(({ from }) => from)).toEqual(['n1', 'n2', 'n1', 'n2']);
+    expect(messages.map(({ text }) => text)).toMatchSnapshot();
+  });
+
+  it('reports each membership change by a leader, even back to an earlier configuration', () => {
+    const change = (ms: number, ids: readonly string[]): TimedEvent => [
+      ms,
+      'n1',
+      { event: 'members', members: ids.map((id) => ({ id, role: 'voter' })) },
+    ];
+    const changes = [change(2, nodes), change(3, ['n1', 'n2']), change(4, nodes)];
+    const steps = explain([...elected(1, 'n1', 2), ...changes], writing(9, 14));
+    expect(steps.flatMap(({ text, priority }) => (text.includes('new configuration') ? [priority] : []))).toEqual([
+      2, 2, 2,
+    ]);
+  });
+
+  it('ends with the crash of a node, after the last messages that it received', () => {
+    const heartbeats = Array.from({ length: 5 }, (_, at): TimedEvent[] => {
+      const heartbeat = { id: `h${at}`, index: 6, entries: 0 };
+      return [
+        [2 * at + 1, 'n1', message('send', 'append-entries', heartbeat)],
+        [2 * at + 2, 'n2', message('receive', 'append-entries', heartbeat)],
+      ];
+    });
+    const crash = { node: 'n2', exitCode: 1, output: 'ready\nstopped: a broken invariant.\n' };
+    const builder = builderFor({ ...emptyFocus, untilNs: 11e6 });
+    for (const [ms, node, event] of heartbeats.flat()) {
+      builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
+    }
+    builder.addCrash(crash, 11e6);
+    const steps = builder.finish();
+    expect(steps.map(({ priority }) => priority)).toEqual([6, 6, 1, 1, 1, 1]);
+    expect(steps.at(-1)).toMatchObject({
+      kind: 'crash',
+      isViolation: true,
+    });
+    expect(steps.at(-1)?.text).toMatchSnapshot();
+  });
+
+  it('flags a follower that truncates entries that its leader has, and shows the message that caused it', () => {
+    const follows: TimedEvent = [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }];
+    const heartbeat = { index: 6, entries: 0 };
+    const steps = explain(
+      [
+        ...elected(1, 'n1', 2),
+        follows,
+        write,
+        [10, 'n2', write[2]],
+        [11, 'n1', message('send', 'append-entries', heartbeat)],
+        [12, 'n2', message('receive', 'append-entries', heartbeat)],
+        [12, 'n2', { event: 'truncate', index: 6 }],
+      ],
+      writing(9, 13),
+    );
+    const at = steps.findIndex(({ nodes, isViolation }) => nodes[0] === 'n2' && isViolation);
+    expect(steps[at]?.text).toMatchSnapshot();
+    expect(steps[at - 1]).toMatchObject({ text: 'n1 sends n2 a heartbeat', priority: 1 });
+  });
+
+  it('explains why a follower rejects entries', () => {
+    const other: TimedEvent = [10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, summary: 'no-op' }] }];
+    const refusal = (ms: number, index: number, term: number): TimedEvent[] => {
+      const refused = { index, term, from: 'n2', to: 'n1' };
+      return [
+        [ms, 'n2', message('send', 'append-rejected', refused)],
+        [ms, 'n1', message('receive', 'append-rejected', refused)],
+      ];
+    };
+    const refusals = [...refusal(11, 7, 2), ...refusal(12, 9, 2), ...refusal(13, 7, 3)];
+    const steps = explain([...elected(1, 'n1', 2), write, other, ...refusals], writing(9, 20));
+    expect(steps.flatMap(({ text }) => (text.startsWith('n2 rejects') ? [text] : []))).toMatchSnapshot();
+  });
+
+  it('distinguishes lost from delivered messages, and shows when they were sent', () => {
+    const entry = { index: 7, entries: 1 };
+    const steps = explain(
+      [
+        write,
+        [11, 'n1', message('send', 'append-entries', entry)],
+        [12, 'n1', message('send', 'append-entries', { ...entry, to: 'n3' })],
+        [500, 'n2', message('receive', 'append-entries', entry)],
+      ],
+      writing(9, 3000),
+    );
+    const sent = steps.filter(({ from }) => from === 'n1');
+    expect(sent).toMatchObject([
+      { kind: 'lost', nodes: ['n3'] },
+      { kind: 'message', nodes: ['n2'], sentNs: 11e6 },
+    ]);
+    expect(sent.map(({ text }) => text)).toMatchSnapshot();
+  });
+
+  it('tells when a message arrived after the anomaly, and leaves out what else happened then', () => {
+    const entry = { index: 7, entries: 1 };
+    const sent: TimedEvent = [11, 'n1', message('send', 'append-entries', entry)];
+    const later: TimedEvent[] = [[1511, 'n2', message('receive', 'append-entries', entry)], ...elected(1600, 'n2', 3)];
+    const steps = explain([write, sent], writing(9, 500), {}, later);
+    expect(steps.filter(({ from }) => from === 'n1')).toMatchObject([
+      { kind: 'late', timeNs: 11e6, text: expect.stringContaining('(arrives at 1.511 s)') },
+    ]);
+    expect(steps.at(-1)?.timeNs).toBe(500e6);
+  });
+
+  it('does not call a message lost for certain if the traces were not read to their end', () => {
+    const builder = builderFor({ ...emptyFocus, untilNs: 1e9 });
+    for (const ms of [1, 900]) {
+      const event = message('send', 'append-entries', { index: ms });
+      builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node: 'n1', boot: 1 } as TraceEvent);
+    }
+    expect(builder.finish({ isComplete: false })).toMatchObject([
+      { text: expect.stringContaining('arrived after 0.900 s') },
+    ]);
+  });
+
+  it('names the node that answered if another was asked', () => {
+    const { invocation } = writing(1, 2);
+    const completion = { ...invocation, type: 'ok', node: 'n3' } as const;
+    const step = responseStep({ invocation, completion }, anomaly);
+    expect(step.nodes).toEqual(['n3']);
+    expect(step.text).toMatchSnapshot();
+  });
+
+  it('keeps the key of a read apart from its result', () => {
+    const invocation = { ...writing(1, 2).invocation, f: 'read', key: 'k2', value: null };
+    const completion = { ...invocation, type: 'ok', value: 5 } as const;
+    expect(responseStep({ invocation, completion }, anomaly).text).toBe("n1 responds to client 4's read of k2 with 5");
+  });
+
+  it('shows a crashed node as running again once it sends a message', () => {
+    const builder = builderFor({ ...emptyFocus, untilNs: 1e9 });
+    builder.addCrash({ node: 'n1', exitCode: 1, output: '', restart: 1 }, 5e6);
+    for (const [ms, node, event] of [
+      [8, 'n1', 'send'],
+      [9, 'n2', 'receive'],
+    ] as const) {
+      builder.addTraceEvent(ms * 1e6, { ...message(event, 'commit', {}), time: 0, node, boot: 2 } as TraceEvent);
+    }
+    expect(builder.finish().map(({ kind }) => kind)).toEqual(['crash', 'start', 'message']);
+  });
+
+  it('flags an entry that holds only part of a transaction', () => {
+    const { invocation, completion } = writing(9, 12);
+    const value = [
+      ['r', 'y', null],
+      ['append', 'x', 5],
+    ];
+    const flagged = (summary: string) => {
+      const append: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary }] }];
+      const steps = explain([...elected(1, 'n1', 2), append], {
+        invocation: { ...invocation, f: 'txn', value },
+        completion,
+      });
+      return wrongSteps(steps).filter((text) => /only part .* client 4/.test(text));
+    };
+    expect(flagged('txn append "x" 5')).toHaveLength(1);
+    expect(flagged('txn r "y" null, append "x" 5')).toEqual([]);
+  });
+
+  it('ends with the violated invariant', () => {
+    const rule = { rule: 'commit-majority', nodes: ['n1'], sentence: 'n1 commits entry 7 alone', entry: 7 } as const;
+    const steps = explain([write], writing(9, 12), { rule });
+    expect(steps.at(-1)).toMatchObject({
+      nodes: ['n1'],
+      isViolation: true,
+      text: expect.stringContaining(rule.sentence),
+    });
+  });
+});
+
+it('tracks the highest entry that a follower has acknowledged in a term, although heartbeats follow', () => {
+  const view = new ClusterView(nodes, { isExact: false });
+  const accepted = (term: number, index: number): void => {
+    const event = message('receive', 'append-accepted', { from: 'n2', to: 'n1', term, index });
+    view.apply({ ...event, time: 0, node: 'n1', boot: 1 } as TraceEvent);
+  };
+  accepted(1, 9);
+  accepted(1, 4);
+  expect(view.replicasOf(9, 1)).toEqual(['n2']);
+  accepted(2, 4);
+  expect(view.replicasOf(9, 1)).toEqual([]);
+});
+
+describe('the steps that are shown', () => {
+  const focus: AnomalyFocus = { ...emptyFocus, fromNs: 900, untilNs: 1000 };
+  const step = (timeNs: number, more: Partial<ExplanationStep> = {}): ExplanationStep => {
+    return { timeNs, kind: 'event', nodes: ['n1'], text: `at ${timeNs}`, priority: 2, ...more };
+  };
+
+  it('are all steps of a short explanation', () => {
+    const few = [step(1), step(2, { priority: 6 })];
+    expect(chooseSteps(few, focus)).toEqual({ steps: few, cause: null, omitted: { messages: 0, others: 0 } });
+  });
+
+  it('are the most important and recent of a long one, with a count of the omitted ones', () => {
+    const all = Array.from({ length: 1001 }, (_, at) => step(at, at % 2 === 0 ? {} : { priority: 6, kind: 'message' }));
+    const first = step(0, { priority: 1 });
+    const { steps, omitted } = chooseSteps([first, ...all], focus);
+    expect(steps).toHaveLength(maxSteps);
+    expect(steps[0]).toBe(first);
+    expect(steps[1]?.timeNs).toBeGreaterThan(850);
+    expect(omitted).toEqual({ messages: 500, others: 1002 - 500 - maxSteps });
+  });
+
+  it('begin with the election before the anomaly, and with the faults that were active', () => {
+    const all = [
+      step(1, { fault: 0 }),
+      step(2, { fault: 1 }),
+      step(3, { fault: 1 }),
+      step(4, { isCited: true }),
+      step(100, { election: 'started' }),
+      step(101, { election: 'won' }),
+      step(950),
+    ];
+    expect(chooseSteps(all, focus).steps.map(({ timeNs }) => timeNs)).toEqual([1, 4, 100, 101, 950]);
+  });
+
+  it('exclude pre-votes before an election, but count them as omitted', () => {
+    const asked = step(950, { kind: 'message', election: 'pre-vote' });
+    const stands = step(951, { election: 'started' });
+    expect(chooseSteps([asked, stands], focus)).toEqual({
+      steps: [stands],
+      cause: null,
+      omitted: { messages: 1, others: 0 },
+    });
+  });
+
+  it('have the first violation as their cause, however many steps follow', () => {
+    const wrong = { isViolation: true, priority: 1 } as const;
+    const unrelated = [step(1, { ...wrong, kind: 'crash' }), step(2, { ...wrong, operation: 77 })];
+    const first = step(3, wrong);
+    const all = [...unrelated, first, ...Array.from({ length: 99 }, (_, at) => step(at + 4, wrong))];
+    const { steps, cause } = chooseSteps(all, focus);
+    expect(cause).toBe(first);
+    expect(steps).toContain(first);
+    expect(chooseSteps(unrelated, focus).cause).toBeNull();
+    const crash = { ...anomaly, kind: 'node-crash', nodes: ['n1'] };
+    expect(chooseSteps(all, { ...focus, anomaly: crash }).cause).toBe(unrelated[0]);
+  });
+
+  it('collapse repetitions', () => {
+    const again = Array.from({ length: 99 }, (_, at) => step(at + 800, { groupKey: 'election of n1' }));
+    const { steps, omitted } = chooseSteps(again, focus);
+    expect(steps.map(({ text }) => text)).toEqual(['at 800', expect.stringMatching(/^at 898 .* 99 times/)]);
+    expect(omitted).toEqual({ messages: 0, others: 97 });
+  });
+});
+
+describe('the point of no return', () => {
+  const steps = [
+    { timeNs: 5e6, kind: 'event', nodes: ['n1'], text: 'a heartbeat', priority: 6 },
+    { timeNs: 7.5e6, kind: 'event', nodes: ['n1'], text: 'a heartbeat', priority: 6 },
+    { timeNs: 7.6e6, kind: 'event', nodes: ['n1'], text: 'n1 is cut off', priority: 2 },
+    { timeNs: 9e6, kind: 'event', nodes: ['n1'], text: 'a write is lost', priority: 1 },
+  ] as const;
+  const after = { fromMs: 8, count: 20, failed: 19 };
+
+  it('has a line, and its decisive step is the cause', () => {
+    const point = { after, before: { fromMs: 7, count: 20, failed: 3 } };
+    expect(describeNoReturn(point)).toMatchSnapshot();
+    expect(noReturnNs(point)).toBe(8e6);
+    expect(chooseSteps(steps, emptyFocus, point).cause?.text).toBe('n1 is cut off');
+  });
+
+  it.each([
+    ['rose only slightly', { fromMs: 7, count: 20, failed: 16 }],
+    ['was high from the start', null],
+  ])('has neither if the failure rate %s', (_, before) => {
+    expect(describeNoReturn({ after, before })).toMatchSnapshot();
+    expect(noReturnNs({ after, before })).toBeNull();
+    expect(chooseSteps(steps, emptyFocus, { after, before }).cause).toBeNull();
+  });
+});
+
+describe('the steps of a whole run', () => {
+  it('are limited in size, and complete within the stated distance of each fault', () => {
+    const run = lostRun();
+    const all = Array.from({ length: 30_000 }, (_, at): ExplanationStep => {
+      const text = createHash('sha1').update(String(at)).digest('hex');
+      return { timeNs: at * 1e6, kind: 'event', nodes: ['n1'], text, priority: at % 100 === 0 ? 2 : 6 };
+    });
+    const sampler = new StepSampler(run, emptyFocus);
+    sampler.add(all);
+    const { packed, radiusNs, momentsNs } = sampler.finish(0);
+    expect(packed.length).toBeLessThan(250_000);
+    expect(momentsNs).toContain(run.results.faults[0]?.startTime);
+    const isNear = (timeNs: number) => momentsNs.some((moment) => Math.abs(moment - timeNs) < (radiusNs.routine ?? 0));
+    expect(unpacked({ packed })).toEqual(all.filter(({ priority, timeNs }) => priority === 2 || isNear(timeNs)));
+    expect(radiusNs.routine).toBeGreaterThan(1e8);
+  });
+
+  it('come from the history if there are no traces', async () => {
+    const { explanations, runSteps } = await readDiagram('', lostRun(), { usesTraces: false });
+    expect(explanations[0]?.steps.filter(({ client }) => client === 'response')).not.toEqual([]);
+    expect(explanations[0]?.cause).toBeNull();
+    const texts = unpacked(runSteps)
+      .map(({ text }) => text)
+      .join('\n');
+    for (const text of ['Fault F1 begins', 'Healing of fault F1', 'sends to n1', 'n1 responds']) {
+      expect(texts).toContain(text);
+    }
+    expect(runSteps.tracedUntilNs).toBe(0);
+  });
+});
+
+describe('of a simulated run', () => {
+  beforeAll(() => {
+    runsDirectory = mkdtempSync(join(tmpdir(), 'story-'));
+  });
+  afterAll(() => rmSync(runsDirectory, { recursive: true }));
+
+  testExplanations(quick);
+  testExplanations(slow, { tags: 'slow' });
+
+  it.each(causes)(
+    'with the bug %s, seed %i, the explanation names the cause',
+    { tags: 'slow' },
+    async (bug, seed, cause) => {
+      const run = await simulate(
+        specOf({ backend: 'sim', bug, nodeCount: 3, timeLimitMs: 20_000 }, seed),
+        runsDirectory,
+      );
+      const [explanation] = (await readDiagram(run.folder, run)).explanations;
+      expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
+      const wrong = explanation?.steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
+      expect(wrong?.join('\n')).toMatch(cause);
+      // The cause of a stall quotes the wrong step before it.
+      expect(wrong?.some((text) => explanation?.cause?.text.includes(text))).toBe(true);
+    },
+  );
+});
+
+/** Runs whose explanation must name the cause. */
+const causes = [
+  ['lost-ack', 1, /responds to client .* although only n\d has (its entry|entry \d+) on disk/],
+  ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
+  ['half-applied', 1, /appends entry .* only part of the transaction/],
+  ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
+  ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
+] as const;

@@ -1,0 +1,61 @@
+// @module-tag integration
+
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { abruptExitWarning } from '../../src/checker/health/shutdowns.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
+import { run, withDirectory } from '../cli/command-line.ts';
+import { needsSimulatedRedis } from '../support/needs.ts';
+import { drawnSpecOf } from '../support/spec.ts';
+
+/** Simulates the first run that a default swarm has of a scenario. */
+async function resultsOf(name: string, style: string, scenario: string) {
+  const system = await loadSystem(join(import.meta.dirname, `accuracy/systems/${name}.mjs`));
+  const request = { backend: 'sim', system, nodeCount: name === 'deployed' ? 1 : 2, systemOptions: { style } } as const;
+  const specs = Array.from({ length: 17 }, (_, index) => drawnSpecOf(request, index + 1));
+  const spec = specs.find((candidate) => candidate.scenario === scenario)!;
+  const { results } = await simulateRun(spec, { system: system.definition });
+  return { ...results, kinds: results.findings.map(({ kind }) => kind) };
+}
+
+it.each([
+  ['ok-graceful', [], 'graceful shutdowns'],
+  ['ok-abrupt', [], 'No error was unexplained'],
+  ['bad-early-exit', ['dropped-request'], 'cut off'],
+  ['bad-pool-first', ['dropped-request'], 'the pool is closed'],
+  ['bad-no-exit', ['shutdown-timeout'], '1 timer'],
+  ['bad-errors', ['unexplained-error', 'unexplained-timeout'], /TypeError: no such user \(at \S*deployed.js:16\)/],
+])('a deployment of %s finds %j', async (style, expected, text) => {
+  const { kinds, summary, warnings } = await resultsOf('deployed', style, 'deployment');
+  expect(kinds).toEqual(expected);
+  expect(summary).toMatch(text);
+  expect(warnings?.includes(abruptExitWarning)).toBe(style === 'ok-abrupt');
+});
+
+it.each([
+  ['bad-early-exit', /cause: n1 exits before it has answered all requests, at \S*deployed.js:34 /],
+  ['bad-cut-off', /cause: n1 destroys a connection .* at \S*deployed.js:37 /],
+  ['bad-no-exit', /cause: n1 is kept alive by 1 timer from \S*deployed.js:27 /],
+])('names the line that spoils the shutdown of %s', (style, cause) =>
+  withDirectory(async (directory) => {
+    const system = join(import.meta.dirname, 'accuracy/systems/deployed.mjs');
+    const flags = `--option style=${style} --backend sim --nodes 1 --seed 1 --time-limit 2 --rate 40`.split(' ');
+    const nemesis = ['--nemesis', 'kill:target=one:signal=term:at=1:for=0.1'];
+    const { stdout } = await run(['run', '--system', system, ...flags, ...nemesis, '--runs-dir', directory]);
+    expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(cause);
+  }),
+);
+
+it.skipIf(!needsSimulatedRedis()).each([
+  ['ok-fallback', 'optional-outage', []],
+  ['bad-no-fallback', 'optional-outage', ['unexplained-error']],
+  ['bad-no-timeout', 'optional-outage', ['unexplained-timeout']],
+  ['bad-warm-once', 'optional-outage', ['unexplained-error']],
+  // A restart keeps the data, but not the scripts.
+  ['bad-warm-once', 'dependency-restart', []],
+  ['bad-script-once', 'dependency-restart', ['unexplained-error']],
+])('a cache in the style %s, in the scenario %s, gives %j', async (style, scenario, expected) => {
+  const { kinds, valid } = await resultsOf('cached', style, scenario);
+  expect([kinds, valid]).toEqual([expected, expected.length === 0]);
+});

@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { sessions } from '../../../src/workload/catalog/sessions.ts';
+import { specOf, type TestRequest } from '../../support/spec.ts';
+
+async function simulate(request: Partial<TestRequest>, workload = sessions) {
+  const spec = specOf({ backend: 'sim', workload: 'sessions', nodeCount: 3, ...request }, 1);
+  const { results } = await simulateRun(spec, { workload });
+  return results;
+}
+
+it.each(['open-session', 'send'])('finds no progress if %s always hangs', async (f) => {
+  const operations = { ...sessions.operations, [f]: () => new Promise<never>(() => undefined) };
+  const { valid, anomalies } = await simulate(
+    { nemeses: ['partition'], timeLimitMs: 15_000 },
+    { ...sessions, operations },
+  );
+
+  expect(valid).toBe(false);
+  expect(anomalies[0]).toMatchObject({ kind: 'no-progress', details: { f } });
+});
+
+it('does not blame the system when sessions that were requested during an outage evict each other', async () => {
+  const { valid, summary } = await simulate({
+    systemOptions: { limits: 'maxSessions=1' },
+    nemeses: ['pause:target=all:every=20:for=4'],
+    timeLimitMs: 60_000,
+    rate: 10,
+    concurrency: { count: 40 },
+  });
+
+  expect(valid, summary).toBe(true);
+});
