@@ -82,6 +82,7 @@ function projectsOf(tier: Tier | undefined) {
   const files = findTestFiles('test').filter((file) => tier === undefined || file.tiers.includes(tier));
   const named = (name: ReturnType<typeof projectOf>) => ({
     name,
+    tagsFilter: tier && [tagsFilterOf(tier)],
     include: files.filter((file) => projectOf(file, tier) === name).map(({ path }) => path),
   });
   const kubernetes = built({ ...named('kubernetes'), fileParallelism: false, testTimeout: slowTimeoutMs });
@@ -100,7 +101,7 @@ function projectsOf(tier: Tier | undefined) {
 function selection(mode: string) {
   const tier = tiers.find((name) => name === mode);
   const projects = projectsOf(tier);
-  return tier ? { projects, tagsFilter: [tagsFilterOf(tier)], reporters: [new TierReporter(tier)] } : { projects };
+  return tier ? { projects, reporters: [new TierReporter(tier)] } : { projects };
 }
 
 export default defineConfig(({ mode }) => ({
