@@ -15,9 +15,6 @@ interface BatchProcess {
   readonly interrupt: Interrupt;
   /** The time after which the runs are interrupted. */
   readonly timeoutMs?: number;
-  readonly cwd?: string;
-  /** The folder of the build of raft-chaos to use. Defaults to this one. */
-  readonly distFolder?: string;
 }
 
 /**
@@ -34,11 +31,11 @@ export function executeBatch(options: BatchOptions, settings: BatchProcess): Pro
 /** Executes a call in another process. Never rejects. */
 export async function callInSubprocess<Result>(
   call: ApiCall,
-  { interrupt: outer, timeoutMs, cwd, distFolder = builtFolder }: BatchProcess,
+  { interrupt: outer, timeoutMs }: BatchProcess,
 ): Promise<Result | { readonly error: ErrorJson }> {
   // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then
   // forwards it.
-  const subprocess = new Subprocess({ detached: true, silent: true, cwd });
+  const subprocess = new Subprocess({ detached: true, silent: true });
 
   // The timeout must interrupt only this call, not the whole nightly run.
   const interrupt = new Interrupt();
@@ -46,7 +43,7 @@ export async function callInSubprocess<Result>(
   const unsubscribe = [outer.onRequest(() => interrupt.request()), outer.onForce(() => interrupt.force())];
 
   try {
-    return await subprocess.call<Result>(pathToFileURL(join(distFolder, 'api/worker.js')), call, {
+    return await subprocess.call<Result>(pathToFileURL(join(builtFolder, 'api/worker.js')), call, {
       interrupt,
       emit: () => undefined,
     });

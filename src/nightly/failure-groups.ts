@@ -154,7 +154,7 @@ function highestRate(runs: readonly RunSummary[], tests: readonly NightlyTest[])
  * still present, such a streak would have a probability of at most 1%. `low` is the lower bound on
  * the failure rate.
  */
-export function cleanRunsNeeded([low]: readonly [low: number, high: number]): number {
+function cleanRunsNeeded([low]: readonly [low: number, high: number]): number {
   return Math.ceil(Math.log(0.01) / Math.log(1 - low));
 }
 

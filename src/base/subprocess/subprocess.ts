@@ -30,7 +30,7 @@ export const watchdogFd = 4;
 
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
 
-export interface SubprocessOptions extends Pick<ForkOptions, 'cwd' | 'detached' | 'execArgv' | 'silent'> {
+export interface SubprocessOptions extends Pick<ForkOptions, 'detached' | 'execArgv' | 'silent'> {
   /**
    * Replaces V8's crash report about a full heap with the error `heap-full`. The child's standard
    * error is then a pipe, and no terminal.

@@ -1,15 +1,8 @@
-import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { type Context, loggerOf } from '../../api/progress.ts';
-import { exitStatus } from '../../api/status.ts';
+import type { Context } from '../../api/progress.ts';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import { optionsOfSpec } from '../../controller/spec/command.ts';
-import { revealOptions, storedOptionsOf } from '../../controller/spec/secret-options.ts';
-import { readOriginal } from '../../controller/store/replay.ts';
-import { executeBatch } from '../../nightly/batch-process.ts';
-import { type BisectResult, bisect } from '../../nightly/bisect.ts';
 import { mergeShards, type NightlyResult } from '../../nightly/finalize.ts';
 import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
 import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
@@ -28,7 +21,6 @@ import { runNightly } from '../../nightly/run-nightly.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { executeJob } from '../job.ts';
-import { parseIntegerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printNightly } from '../print-results.ts';
 import { Terminal } from '../terminal.ts';
@@ -47,7 +39,7 @@ export function configure(command: Command, exit: Exit): void {
     .addHelpText('after', helpText(help))
     .action(async (flags: NightlyFlags) => exit(await executeNightly(command, flags)));
   addShardCommands(command, exit);
-  addFailureCommands(command, exit);
+  addIssuesCommand(command);
 }
 
 type NightlyFlags = WithJsonFlag<NightlyOptions> & { readonly dryRun?: boolean };
@@ -93,8 +85,7 @@ function addShardCommands(command: Command, exit: Exit): void {
     );
 }
 
-/** Adds the subcommands that follow up on the failures of a nightly run. */
-function addFailureCommands(command: Command, exit: Exit): void {
+function addIssuesCommand(command: Command): void {
   addOptions(command.command('issues'), {})
     .description('open or update a GitHub issue for each failure of a nightly run')
     .argument('<folder>', 'the folder of the nightly run')
@@ -103,23 +94,6 @@ function addFailureCommands(command: Command, exit: Exit): void {
       helpText('\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.'),
     )
     .action(openIssues);
-
-  addOptions(command.command('bisect'), {})
-    .description('find the commit of the tested system that introduced the failure of a stored run')
-    .argument('<folder>', 'the folder of the failed run')
-    .requiredOption('--good <commit>', 'a commit without the failure; the nightly report names one')
-    .option('--bad <commit>', 'a commit with the failure', 'HEAD')
-    .option(
-      '--build <command>',
-      'command that builds a commit (default: npm install and npm run build, if it has a package.json)',
-    )
-    .option(
-      '--times <count>',
-      'number of valid runs required to mark a commit good (default: enough to rule out chance)',
-    )
-    .action(async (folder: string, options: WithJsonFlag<BisectOptions>) =>
-      exit(await callAndPrint(options.json, (context: Context) => bisectRun(folder, options, context), printCommits)),
-    );
 }
 
 async function openIssues(folder: string, { json }: WithJsonFlag<object>): Promise<void> {
@@ -149,55 +123,4 @@ function requireEnv(name: string): string {
   throw new UsageError('no-repository', `${name} is not set`, {
     remedy: 'Set GITHUB_REPOSITORY to owner/name, and GITHUB_TOKEN to a token that may write its issues.',
   });
-}
-
-interface BisectOptions {
-  readonly good: string;
-  readonly bad: string;
-  readonly build?: string;
-  readonly times?: string;
-}
-
-const defaultBuild = 'npm install --no-audit --no-fund && npm run build --if-present';
-
-async function bisectRun(folder: string, { good, bad, build, times }: BisectOptions, context: Context) {
-  const { test, results } = readOriginal(folder);
-  if (results.valid !== false) {
-    throw new UsageError('not-invalid', `the run in ${folder} has no anomaly`, {
-      remedy: 'Pass the folder of an INVALID run.',
-    });
-  }
-  if (test.options.kubernetes !== undefined) {
-    throw new UsageError(
-      'bad-option',
-      `the run in ${folder} was on Kubernetes, where bisect cannot deploy each commit`,
-      {
-        remedy: 'Reproduce the failure in Docker or in the simulator first.',
-      },
-    );
-  }
-
-  const { interrupt } = context;
-  const result = await bisect({
-    // Pass all of the system's options explicitly, because a swarm would randomize any that are
-    // omitted.
-    options: { ...optionsOfSpec(test.options), option: revealOptions(storedOptionsOf(test.options)) },
-    kinds: [...new Set(results.anomalies.map(({ kind }) => kind))],
-    good,
-    bad,
-    build: build ?? (existsSync('package.json') ? defaultBuild : ''),
-    times: times === undefined ? null : parseIntegerOption('--times', times, 1, 10_000),
-    interrupt,
-    execute: (options, location) => executeBatch(options, { ...location, interrupt }),
-    log: loggerOf(context),
-  });
-  return { status: exitStatus.valid, ...result };
-}
-
-function printCommits(terminal: Terminal, { commits, subject }: BisectResult): void {
-  if (commits.length <= 1) {
-    terminal.print(`first bad commit: ${commits[0]} ${subject}`);
-  } else {
-    terminal.print(`the first bad commit is one of these, some of which could not be tested: ${commits.join(' ')}`);
-  }
 }

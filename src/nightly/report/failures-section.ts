@@ -6,7 +6,7 @@ import { copyableCommand } from '../../report/command.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { fact } from '../../report/sections/header-section.ts';
 import type { FailureGroup, NightlyRecord, PastNightly } from '../nightly-record.ts';
-import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, otherSymptoms, shortCommit } from './format.ts';
+import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, otherSymptoms } from './format.ts';
 
 const maxListedTests = 10;
 
@@ -80,25 +80,18 @@ ${fact('A fix is 99 % certain after', `${plural(rate.cleanRunsNeeded, 'clean run
 </dl>`;
 }
 
-/** Renders the commands that repeat, shrink and bisect the best example, as far as they apply. */
-function nextCommands({ runs: [example], lastGood, bug }: FailureGroup, id: string, { folder }: PageContext): Html {
+/** Renders the commands that repeat and shrink the best example, as far as they apply. */
+function nextCommands({ runs: [example] }: FailureGroup, id: string, { folder }: PageContext): Html {
   const isStored = example?.folder != null;
   const path = `${folder}/${example?.folder}`;
-  const goodCommit = lastGood?.commit ?? null;
   const canShrink = isStored && example.shrunk == null;
-  // No commit has introduced a planted bug.
-  const canBisect = isStored && goodCommit !== null && bug === null;
 
   const again = example !== undefined ? command(`${id}-again`, 'Run it again', example.command) : null;
   const shrink = canShrink
     ? command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(path)}`)
     : null;
-  const bisect = canBisect
-    ? command(`${id}-bisect`, 'Find the commit that broke it', bisectCommand(path, goodCommit))
-    : null;
   return html`${again}
-${shrink}
-${bisect}`;
+${shrink}`;
 }
 
 function reportButtons({ runs: [example] }: FailureGroup): Html {
@@ -125,10 +118,6 @@ function command(id: string, title: string, text: string): Html {
   return html`<h4 id="${id}">${title}</h4>
 ${copyableCommand(`${id}-command`, id, text)}
 `;
-}
-
-function bisectCommand(run: string, goodCommit: string): string {
-  return `raft-chaos nightly bisect ${shellQuote(run)} --good ${shellQuote(shortCommit(goodCommit))}`;
 }
 
 /** Lists the tests that hit this failure, with links to their run reports. */
