@@ -10,8 +10,7 @@ import type { Context } from './progress.ts';
 import { failedResult, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 
-interface RepeatTask
-  extends Pick<ReportedRunRequest, 'options' | 'runsDirectory' | 'configured' | 'shrunkFrom' | 'noReturn'> {
+interface RepeatTask extends Pick<ReportedRunRequest, 'options' | 'runsDirectory' | 'configured' | 'shrunkFrom'> {
   /** The run of a swarm whose history must recur. */
   readonly original?: Pick<SwarmRun, 'valid' | 'summary' | 'historySha256'>;
 }

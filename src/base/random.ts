@@ -30,23 +30,6 @@ export interface SeekableRandom extends Random {
   fork(label: string): SeekableRandom;
 }
 
-/**
- * A random stream that can be reseeded during a run. After reseeding, the stream and all its forks
- * produce different numbers.
- */
-export interface ReseedableRandom extends SeekableRandom {
-  /**
-   * Returns a stream that is reseeded from the current time every 5 ms. In an ordinary stream, one
-   * extra draw shifts all later numbers; here it affects only the rest of that interval. Two runs
-   * that differ slightly therefore still draw the same latencies and timeouts at the same times.
-   */
-  timeSeeded(nowNs: () => number): Random;
-  /**
-   * Reseeds this stream and all its forks. Each new seed is derived from the old seed and `label`.
-   */
-  reseed(label: string): void;
-}
-
 /** A position in a random stream: the generator's state, as four 32-bit integers. */
 export type RandomState = readonly number[];
 
@@ -60,48 +43,21 @@ export function seekableRandom(seed: number): SeekableRandom {
 }
 
 /**
- * Creates a random stream that can be reseeded with `reseed`. Until then, it produces the same
- * numbers as `seekableRandom`. It keeps all its forks in memory in order to reseed them, so create
- * a new one for each run.
+ * Creates a stream that is reseeded from the current time every 5 ms. In an ordinary stream, one
+ * extra draw shifts all later numbers; here it affects only the rest of that interval. Two runs
+ * that differ slightly therefore still draw the same latencies and timeouts at the same times.
  */
-export function reseedableRandom(seed: number): ReseedableRandom {
-  const reseeders: Reseeder[] = [];
-  return {
-    ...createStream(seed, reseeders),
-    timeSeeded: (nowNs) => createStream(seed, reseeders, nowNs),
-    reseed: (label) => {
-      for (const reseed of reseeders) {
-        reseed(label);
-      }
-    },
-  };
+export function timeSeededRandom(seed: number, nowNs: () => number): Random {
+  return createStream(seed, nowNs);
 }
 
-type Reseeder = (label: string) => void;
-
-/**
- * Creates a random stream. To make it reseedable, pass an array as `reseeders`: the stream and each
- * of its forks append a function that reseeds them. Pass null for a fixed seed.
- */
-function createStream(
-  initialSeed: number,
-  reseeders: Reseeder[] | null,
-  nowNs: (() => number) | null = null,
-): SeekableRandom {
-  let seed = initialSeed;
+function createStream(seed: number, nowNs: (() => number) | null): SeekableRandom {
   assert(
     Number.isInteger(seed) && seed >= 0 && seed <= 0xffffffff,
     `seed must be a 32-bit unsigned integer, got ${seed}`,
   );
 
-  const createGenerator = (): RandomGenerator =>
-    nowNs === null ? seededGenerator(seed) : timeSeededGenerator(seed, nowNs);
-  let generator = createGenerator();
-  reseeders?.push((label) => {
-    seed = hashLabel(seed, label);
-    generator = createGenerator();
-  });
-
+  let generator = nowNs === null ? seededGenerator(seed) : timeSeededGenerator(seed, nowNs);
   const integer = (low: number, high: number): number => uniformInt(generator, low, high);
   return {
     integer,
@@ -120,7 +76,7 @@ function createStream(
       }
       return shuffled;
     },
-    fork: (label) => createStream(hashLabel(seed, label), reseeders, nowNs),
+    fork: (label) => createStream(hashLabel(seed, label), nowNs),
     getState: () => generator.getState(),
     setState: (state) => {
       generator = xoroshiro128plusFromState(state);

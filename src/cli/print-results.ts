@@ -224,7 +224,7 @@ function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
     notes.push(['shrunk', `from ${plural(result.from, 'operation')} to ${result.to}`]);
   } else {
     const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, after ${result.attempts} runs`;
-    notes.push(['shrunk', `${sizes}\n${result.noReturnSentence}`]);
+    notes.push(['shrunk', sizes]);
   }
   if (!result.isMinimal) {
     notes.push(['warning', `shrinking stopped early; a larger ${budgetFlag} may give a smaller result`]);

@@ -6,7 +6,7 @@ import { present } from '../base/assert.ts';
 import type { Range } from '../base/duration.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { DelayDistribution } from '../base/ports/conditions.ts';
-import { reseedableRandom } from '../base/random.ts';
+import { seekableRandom } from '../base/random.ts';
 import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { Results } from '../checker/verdict.ts';
 import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';
@@ -30,7 +30,7 @@ const blockingWorkloads = ['lock', 'lock-set', 'queue', 'log', 'watch'];
 /** Creates the simulated cluster for a run. */
 export function createSimulation(
   options: RunSpec,
-  { system, ...overrides }: Pick<SimOptions, 'traced' | 'random'> & Pick<Definitions, 'system'>,
+  { system, traced }: Pick<SimOptions, 'traced'> & Pick<Definitions, 'system'>,
 ): SimCluster {
   const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
   const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
@@ -53,7 +53,7 @@ export function createSimulation(
     linkLatency: uniform(link),
     syncLatency: uniform(sync),
     readLatency: uniform(read),
-    ...overrides,
+    traced,
   });
 }
 
@@ -90,17 +90,6 @@ export interface SimulationOptions extends Definitions {
   readonly prepare?: (cluster: SimCluster) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener;
-  /** Reseeds the run at a given time, so that it diverges from the original from that point on. */
-  readonly reseed?: Reseed | undefined;
-}
-
-export interface Reseed {
-  readonly atMs: number;
-  /**
-   * Selects the random sequence that the run uses after it is reseeded. Each value makes the run
-   * continue differently.
-   */
-  readonly branch: number;
 }
 
 /**
@@ -126,14 +115,13 @@ export async function simulateUnchecked(
 
 async function simulate(
   options: RunSpec,
-  { scriptedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions,
+  { scriptedFaults, prepare, onNextOperation, ...definitions }: SimulationOptions,
 ): Promise<{
   readonly output: SimulationOutput;
   readonly unredacted: readonly Operation[];
   readonly serverErrors: ServerErrors;
 }> {
-  const random = reseedableRandom(options.seed);
-  const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
+  const cluster = createSimulation(options, { system: definitions.system, traced: false });
   const { clock } = cluster;
   prepare?.(cluster);
 
@@ -144,9 +132,6 @@ async function simulate(
   const onStart = (start: RunStart): void => {
     originNs = start.originNs;
     writer = new HistoryWriter(sink, clock, originNs, operationRedactor(options));
-    if (reseed !== undefined) {
-      clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
-    }
   };
 
   const context: RunContext = {
@@ -155,7 +140,7 @@ async function simulate(
     scriptedFaults,
     onNextOperation,
     cluster,
-    random,
+    random: seekableRandom(options.seed),
     interrupt: new Interrupt(),
     record: (operation) => writer?.append(operation),
     onPhase: () => {},

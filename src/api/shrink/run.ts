@@ -2,8 +2,7 @@
 //
 // 1. Record the run as a script, which lists its faults and operations.
 // 2. Search for a smaller script with the same failure.
-// 3. Find that run's point of no return, from which the failure is inevitable.
-// 4. Store it with its report.
+// 3. Store it with its report.
 
 import { existsSync, realpathSync } from 'node:fs';
 import { ChaosError } from '../../base/errors.ts';
@@ -12,12 +11,10 @@ import { Interrupt } from '../../base/interrupt.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { describeSize, type PointOfNoReturn, type RunSize } from '../../controller/store/shrink-record.ts';
+import { describeSize, type RunSize } from '../../controller/store/shrink-record.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
-import { describeNoReturn } from '../../report/explanation/no-return.ts';
 import type { SimulationPool } from '../../search/pool.ts';
-import { findPointOfNoReturn, type NoReturnRequest } from '../../search/shrink/no-return.ts';
 import { recordScriptIn } from '../../search/shrink/record-script.ts';
 import { shrinkScript } from '../../search/shrink/shrink.ts';
 import { sizeOf } from '../../search/shrink/trial.ts';
@@ -49,19 +46,8 @@ export type RunShrinkResult = {
   readonly from: RunSize;
 } & (
   | { readonly to: null; readonly run: null; readonly reason: string }
-  | {
-      readonly to: RunSize;
-      readonly run: RunResult;
-      readonly noReturn: PointOfNoReturn | null;
-      readonly noReturnSentence: string;
-    }
+  | { readonly to: RunSize; readonly run: RunResult }
 );
-
-/**
- * The extra time for finding the moment at which the failure became inevitable, as a fraction of
- * the budget.
- */
-const noReturnBudgetRatio = 1 / 2;
 
 /**
  * Searches for a smaller run with the same failure, and stores it with its report. An interrupt
@@ -102,33 +88,14 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   }
 
   const { run, size } = smallest;
-  const search = { run, pool, failure: original.failure, endMs: 1000 * size.seconds };
-  const extendedDeadlineMs = deadlineMs + budgetMs * noReturnBudgetRatio;
-  const { noReturn, noReturnSentence } = await searchNoReturn(search, extendedDeadlineMs, context);
 
   // The first interrupt stops only the search: the smallest run must still be stored.
   const forcedInterrupt = new Interrupt();
   interrupt.onForce(() => forcedInterrupt.force());
   const shrunkFrom = { report: existsSync(request.report) ? realpathSync(request.report) : null, size: from };
-  const smallRun = { options: run, runsDirectory, shrunkFrom, noReturn: noReturn ?? undefined };
+  const smallRun = { options: run, runsDirectory, shrunkFrom };
   const result = await repeatRunIn(pool, smallRun, { interrupt: forcedInterrupt, emit });
-  return { status: result.status, attempts, isMinimal, from, to: size, noReturn, noReturnSentence, run: result };
-}
-
-/** Searches for the point of no return until the deadline, and describes the outcome. */
-async function searchNoReturn(
-  search: Omit<NoReturnRequest, 'shouldStop'>,
-  deadlineMs: number,
-  { interrupt, emit }: Context,
-): Promise<{ readonly noReturn: PointOfNoReturn | null; readonly noReturnSentence: string }> {
-  emit({ type: 'log', message: 'searching for the time at which the failure became inevitable' });
-  const timeoutMs = deadlineMs - performance.now();
-  const shouldStop = (): boolean => interrupt.requested || performance.now() > deadlineMs;
-  const noReturn = await raceForcedStop(interrupt, findPointOfNoReturn({ ...search, shouldStop }));
-  if (noReturn === null) {
-    return { noReturn, noReturnSentence: describeSearchFailure(interrupt, shouldStop() ? timeoutMs : null) };
-  }
-  return { noReturn, noReturnSentence: describeNoReturn(noReturn) };
+  return { status: result.status, attempts, isMinimal, from, to: size, run: result };
 }
 
 /** Rejects as soon as a stop is forced, without waiting for `work`. */
@@ -137,18 +104,6 @@ function raceForcedStop<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
     work,
     new Promise<never>((_, reject) => interrupt.onForce(() => reject(interruptedError('by a forced stop')))),
   ]);
-}
-
-/** `timeoutMs` is the time limit if the search reached it, or null otherwise. */
-function describeSearchFailure(interrupt: Interrupt, timeoutMs: number | null): string {
-  const notFound = 'The moment from which the failure was inevitable was not found';
-  if (interrupt.requested) {
-    return `${notFound}, because the search was interrupted.`;
-  }
-  if (timeoutMs === null) {
-    return `${notFound}, because too few variations of the run could be simulated.`;
-  }
-  return `${notFound} within ${Math.max(1, Math.round(timeoutMs / 1000))} s. Give the search more time.`;
 }
 
 /**

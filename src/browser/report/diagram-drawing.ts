@@ -16,8 +16,6 @@ export interface Drawing {
   readonly down: readonly string[];
   /** The index of the step that caused the anomaly, or -1. */
   readonly cause: number;
-  /** The index of the first step after the point of no return, or -1. */
-  readonly noReturn: number;
 }
 
 /** The distance from the top of a row to the middle of its first line of text, in pixels. */
@@ -34,15 +32,10 @@ const columnSize = { minPx: 54, charPx: 8, paddingPx: 12, maxShare: 0.45 };
  * Renders the column names and a list with a row for each step. That is the whole diagram on a
  * narrow screen.
  */
-export function stepRows({ nodes, steps, cause, noReturn }: Drawing): Html {
+export function stepRows({ nodes, steps, cause }: Drawing): Html {
   const rows = steps.map((step, index) => {
     const { timeNs, text, isViolation, fault } = step;
-    const classes = [
-      isViolation && 'wrong',
-      fault !== undefined && 'of-fault',
-      index === cause && 'is-cause',
-      index === noReturn && 'no-return',
-    ];
+    const classes = [isViolation && 'wrong', fault !== undefined && 'of-fault', index === cause && 'is-cause'];
     const className = classes.filter(Boolean).join(' ');
     const causeLabel = index === cause ? html`<strong>Cause</strong> ` : null;
     const time = html`<button type="button" tabindex="-1">${(timeNs / 1e9).toFixed(3)} s</button>`;

@@ -4,14 +4,10 @@ import { formatDuration, formatSeconds, plural } from '../../base/format.ts';
 import type { DiagramData, ShownExplanation } from '../../report/explanation/diagram-data.ts';
 import { type Html, html } from '../../report/html.ts';
 
-export function explanationSummary({ cause, noReturn }: ShownExplanation): Html {
-  const line = noReturn?.timeNs != null && ' The dashed red line across the diagram is this point.';
+export function explanationSummary({ cause }: ShownExplanation): Html {
   const noCause =
     cause < 0 && html`<p class="note">No single step is known to have caused this. Read the steps from their end.</p>`;
-  const noReturnNote =
-    noReturn !== null &&
-    html`<p><b>${noReturn.sentence}</b> <span class="note">A continuation replays the run up to a given time, then uses different random delays, elections, client requests and faults.${line}</span></p>`;
-  return html`${noCause}${noReturnNote}`;
+  return html`${noCause}`;
 }
 
 export function describeOmitted({ omitted: { messages, others } }: ShownExplanation): string {

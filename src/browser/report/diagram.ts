@@ -37,7 +37,7 @@ class Diagram {
   /** The steps of the current view, of which those from `#pageStart` on are drawn. */
   #steps: readonly ExplanationStep[] = [];
   #pageStart = 0;
-  #drawing: Drawing = { nodes: [], steps: [], down: [], cause: noStep, noReturn: noStep };
+  #drawing: Drawing = { nodes: [], steps: [], down: [], cause: noStep };
   /**
    * The index of the step at the cursor. The cursor alone does not determine it, because steps can
    * share a time.
@@ -150,10 +150,8 @@ class Diagram {
     const explanation = this.#explanation;
     this.#pageStart = Math.max(0, Math.min(this.#currentIndex - pageSize / 2, all.length - pageSize));
     const steps = all.slice(this.#pageStart, this.#pageStart + pageSize);
-    const noReturnNs = explanation?.noReturn?.timeNs ?? Number.POSITIVE_INFINITY;
-    const noReturn = steps.findIndex(({ timeNs }) => timeNs >= noReturnNs);
     const down = nodesDownAfter(all.slice(0, this.#pageStart));
-    this.#drawing = { nodes: this.#data.nodes, steps, down, cause: explanation?.cause ?? noStep, noReturn };
+    this.#drawing = { nodes: this.#data.nodes, steps, down, cause: explanation?.cause ?? noStep };
 
     const earlier = this.#pageButton(-1, 'Earlier steps');
     const later = this.#pageButton(pageSize, 'Later steps');

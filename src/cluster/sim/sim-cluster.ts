@@ -12,7 +12,7 @@ import { HttpErrors } from '../../base/http-errors.ts';
 import { type Clock, deadlineAfter, pollUntil, sleep, withTimeout } from '../../base/ports/clock.ts';
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
-import { type Random, type ReseedableRandom, reseedableRandom } from '../../base/random.ts';
+import { type Random, seededRandom, timeSeededRandom } from '../../base/random.ts';
 import { isUserCode, parseStack } from '../../base/subprocess/call-stack.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
 import type { ServerErrors } from '../../checker/health/failed-requests.ts';
@@ -116,8 +116,6 @@ export interface SimOptions extends ClusterOptions {
   readonly opTimeoutMs?: number;
   /** Whether a request may rightly wait for ever, as for a lock that is never released. */
   readonly mayBlock?: boolean;
-  /** The cluster's random number generator. Derived from the seed by default. */
-  readonly random?: ReseedableRandom;
 }
 
 /**
@@ -185,7 +183,7 @@ export class SimCluster implements Cluster {
   #stopped = false;
 
   constructor(options: SimOptions) {
-    const { system, nodes, seed, random: baseRandom = reseedableRandom(seed) } = options;
+    const { system, nodes, seed } = options;
     const { syncLatency, readLatency } = options;
     this.system = system;
     this.nodes = [...nodes, ...dependenciesOf(system).keys()];
@@ -193,7 +191,8 @@ export class SimCluster implements Cluster {
     this.#options = options;
     this.timeScale = timeScaleOf(system.tuning?.timing?.(options.systemOptions ?? {}).electionTimeoutMs[0]);
 
-    const random = baseRandom.timeSeeded(() => this.clock.nowNs());
+    const baseRandom = seededRandom(seed);
+    const random = timeSeededRandom(seed, () => this.clock.nowNs());
     this.#random = random;
     this.#world = memoryWorld(random, {
       network: { decide: (link, kind) => this.#sampleLatencyNs(link, kind, baseRandom), timeScale: this.timeScale },

@@ -28,7 +28,7 @@ import type { StoredEnvironment } from '../../system/module-environment.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
-import type { PointOfNoReturn, RunSize } from './shrink-record.ts';
+import type { RunSize } from './shrink-record.ts';
 
 /**
  * The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be
@@ -60,11 +60,6 @@ export interface TestRecord {
    * corresponding time in the run's history.
    */
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
-  /**
-   * The time in the run after which its failure was all but inevitable. Only present for some runs
-   * that were produced by shrinking a failed run.
-   */
-  readonly noReturn?: PointOfNoReturn;
   /**
    * The run that was shrunk to this one. `report` is the path of its report relative to this run's
    * folder, or null if it is not known.

@@ -24,7 +24,6 @@ const number = v.pipe(v.number(), v.finite());
 const strings = v.array(v.string());
 const validity = v.union([v.boolean(), v.literal('unknown')]);
 const anomalies = v.array(anomalySchema);
-const continuations = v.object({ fromMs: number, count: number, failed: number });
 
 export const testRecordSchema = v.object({
   name: v.string(),
@@ -36,7 +35,6 @@ export const testRecordSchema = v.object({
   cluster: v.looseObject({}),
   traceOffsetsNs: v.record(v.string(), v.union([number, v.bigint()])),
   environment: v.optional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
-  noReturn: v.optional(v.object({ after: continuations, before: v.nullable(continuations) })),
   shrunkFrom: v.optional(
     v.object({
       report: v.nullable(v.string()),

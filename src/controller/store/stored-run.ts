@@ -48,7 +48,6 @@ import {
   updateLatestLink,
   writeRunJson,
 } from './run-folder.ts';
-import type { PointOfNoReturn } from './shrink-record.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
 import { traceFilesIn } from './trace-files.ts';
 
@@ -56,11 +55,6 @@ export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly scriptedFaults?: readonly PlannedFault[];
-  /**
-   * The time in the run after which its failure is all but inevitable, if an earlier analysis of
-   * the same run has determined it.
-   */
-  readonly noReturn?: PointOfNoReturn | undefined;
   /** The run that was shrunk to this one. The path of its report is absolute here. */
   readonly shrunkFrom?: TestRecord['shrunkFrom'];
   readonly command: string;
@@ -383,7 +377,7 @@ class Recorder {
     this.#request = request;
     this.#originNs = cluster.clock.nowNs();
 
-    const { options, noReturn, shrunkFrom } = request;
+    const { options, shrunkFrom } = request;
     // A script cannot be passed on the command line, so a scripted run is replayed from its folder.
     const command =
       options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), options);
@@ -397,7 +391,6 @@ class Recorder {
       versions: versions(),
       cluster: {},
       traceOffsetsNs: {},
-      ...(noReturn && { noReturn }),
       ...(shrunkFrom && { shrunkFrom: { ...shrunkFrom, report: linkFrom(folder, shrunkFrom.report) } }),
     };
     writeRunJson(folder, runFiles.test, this.test);

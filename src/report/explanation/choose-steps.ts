@@ -1,10 +1,8 @@
 // Reduces the thousands of steps before an anomaly to an explanation that a person can read, and
 // names the step that caused the anomaly.
 
-import type { PointOfNoReturn } from '../../controller/store/shrink-record.ts';
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
-import { decisiveStep } from './no-return.ts';
 
 export const maxSteps = 60;
 
@@ -17,11 +15,7 @@ const preVoteWindowNs = 100e6;
  * is still active. If there are too many steps, the most important ones are kept, with ties going
  * to the most recent.
  */
-export function chooseSteps(
-  allSteps: readonly ExplanationStep[],
-  focus: AnomalyFocus,
-  noReturn?: PointOfNoReturn,
-): Explanation {
+export function chooseSteps(allSteps: readonly ExplanationStep[], focus: AnomalyFocus): Explanation {
   const startNs = findStartNs(allSteps, focus);
   const activeFaults = activeFaultSteps(allSteps, startNs);
   const inRange = allSteps.filter(
@@ -33,7 +27,7 @@ export function chooseSteps(
   const candidates = relevant.length <= maxSteps ? relevant : collapseRepeats(important);
 
   // The cause is always kept.
-  const cause = findCause(candidates, focus) ?? (noReturn === undefined ? null : decisiveStep(candidates, noReturn));
+  const cause = findCause(candidates, focus) ?? null;
   const rank = (step: ExplanationStep): number => (step === cause ? 0 : step.priority);
   const bestFirst = candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs);
   const chosen = new Set(bestFirst.slice(0, maxSteps));

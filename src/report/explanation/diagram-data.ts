@@ -38,8 +38,6 @@ export interface ShownExplanation extends Omit<Explanation, 'cause'> {
   readonly kind: string;
   /** The index of the cause in `steps`, or -1. */
   readonly cause: number;
-  /** The description of the point of no return, and the time of its line, if it has one. */
-  readonly noReturn: { readonly sentence: string; readonly timeNs: number | null } | null;
 }
 
 /** Priorities go from 1 (essential) to 6. Steps up to this one count as important. */

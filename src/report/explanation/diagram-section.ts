@@ -3,7 +3,6 @@ import { type Html, html, scriptJson } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import { anomalyId } from '../timeline/timeline.ts';
 import type { DiagramData, ShownExplanation } from './diagram-data.ts';
-import { describeNoReturn, noReturnNs } from './no-return.ts';
 
 /**
  * Renders the frame and the data of the sequence diagram. The page's script draws it for the
@@ -14,11 +13,8 @@ export function diagramSection({ test, results, explanations, runSteps }: Report
     .slice(0, results.findings.length)
     .map(({ steps, cause, omitted }, index): ShownExplanation => {
       const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
-      // Shrinking looks only at a run's first failure.
-      const point = index === 0 ? test.noReturn : undefined;
-      const noReturn = point ? { sentence: describeNoReturn(point), timeNs: noReturnNs(point) } : null;
       const causeIndex = cause === null ? -1 : steps.indexOf(cause);
-      return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted, noReturn };
+      return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted };
     });
   const data: DiagramData = { ...runSteps, nodes: machinesOf(test.options), explanations: shown };
 

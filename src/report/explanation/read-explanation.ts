@@ -81,10 +81,9 @@ export async function readDiagram(
 
   sampler.add(wholeRun.finish({ isComplete }));
   sampler.addOperations(pairs);
-  // Only the first failure has a point of no return, after which it was all but inevitable.
-  const explanations = explained.map((feed, index) => {
+  const explanations = explained.map((feed) => {
     const { focus, builder } = feed;
-    const explanation = chooseSteps(feed.finish({ isComplete }), focus, index === 0 ? test.noReturn : undefined);
+    const explanation = chooseSteps(feed.finish({ isComplete }), focus);
     const step = focus.stall && stallStep(focus.stall, operations, builder.describeStall());
     return step ? withStallCause(explanation, step) : explanation;
   });

@@ -3,7 +3,7 @@
 import type { Results } from '../../checker/verdict.ts';
 import { failureName, failureOf } from '../../controller/failure.ts';
 import { convergenceTimeoutMsOf } from '../../controller/phases/convergence.ts';
-import { type Reseed, simulateRun } from '../../controller/simulation.ts';
+import { simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
@@ -22,7 +22,6 @@ export interface TrialTask {
    * timeouts.
    */
   readonly skipConfirmation?: boolean;
-  readonly reseed?: Reseed;
 }
 
 export interface Trial {
@@ -31,8 +30,6 @@ export interface Trial {
    * run. Null unless that failure is the run's first reported anomaly.
    */
   readonly detectedMs: number | null;
-  /** Whether the failure occurred, even if alongside other failures. */
-  readonly isFailing: boolean;
   readonly size: RunSize;
 }
 
@@ -49,15 +46,14 @@ export function runTrialIn(pool: SimulationPool, task: TrialTask): Promise<Trial
 
 /** Executes one run and reports whether it reproduced the failure. */
 export default async function runTrial(task: TrialTask, definitions: Definitions): Promise<Trial> {
-  const { options, failure, reseed } = task;
-  const simulate = (spec: RunSpec) => simulateRun(spec, { ...definitions, reseed });
+  const { options, failure } = task;
+  const simulate = (spec: RunSpec) => simulateRun(spec, definitions);
 
   const quick = await simulate(withShortTimeouts(task));
   const isInDoubt = needsFullTimeouts(task, quick.results, quick.operations);
   const { results, operations } = isInDoubt ? await simulate(options) : quick;
   return {
     detectedMs: detectionTimeMs(failure, results, operations),
-    isFailing: hasFailure(results, failure),
     size: sizeOf(options, results, operations),
   };
 }
