@@ -18,7 +18,6 @@ export type { Breakpoint } from './cluster/breakpoints.ts';
 export { type Config, defineConfig } from './config.ts';
 export type { BreakpointWait } from './nemesis/breakpoint-wait.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
-export { defineSchedule, type ScheduledFault } from './nemesis/schedule-file.ts';
 export type { NightlyResult } from './nightly/finalize.ts';
 export { type CallOptions, nightly } from './nightly/index.ts';
 export type { Matrix, NightlyOptions } from './nightly/options.ts';

@@ -22,7 +22,7 @@ import {
 } from '../../base/options.ts';
 import { type Fields, isRecord } from '../../base/value-checks.ts';
 import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
-import { parseFault, type ScheduledFault } from '../../nemesis/schedule-file.ts';
+import { type FaultInput, parseFault } from '../../nemesis/fault-input.ts';
 import { formatNemeses, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -71,7 +71,7 @@ const workloadType: OptionType<string | Workload, WorkloadChoice> = {
  * A nemesis: a string such as `kill:target=leader`, a fault such as
  * `{ nemesis: 'kill', target: 'leader' }`, or the result of `defineNemesis`.
  */
-export type NemesisInput = string | Partial<ScheduledFault> | NemesisDefinition | InlineFault;
+export type NemesisInput = string | FaultInput | NemesisDefinition | InlineFault;
 
 /** A fault of a user-defined nemesis, such as `{ nemesis: fillMemory, at: 5, for: 2 }`. */
 interface InlineFault {
@@ -198,8 +198,7 @@ export const codeOptions = {
     name: 'nemesis',
     group: 'Faults and checks',
     type: nemesisType,
-    description:
-      'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
+    description: 'the faults, separated by commas, with options after colons; or the file of a nemesis; or none',
     defaultDescription:
       'partition,kill, or all that a replicated system supports; in Docker, user-defined systems take turns at several scenarios',
   },

@@ -10,8 +10,7 @@ import { badOption, type ValuesOf } from '../../base/options.ts';
 import { withoutWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../nemesis/define-nemesis.ts';
 import type { NemesisKind, UserNemeses } from '../../nemesis/nemesis.ts';
-import { parseScheduleFile } from '../../nemesis/schedule-file.ts';
-import { formatNemesis, isModule, type NemesisSpec, nemesisKinds } from '../../nemesis/spec.ts';
+import { isModule, type NemesisSpec, nemesisKinds } from '../../nemesis/spec.ts';
 import { defineSystem, requireImage } from '../../system/define-system.ts';
 import { canBeSimulated, type Dependency, dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
 import { recordEnvironment } from '../../system/module-environment.ts';
@@ -136,10 +135,7 @@ function requireProgram(file: string, module: string): string {
   });
 }
 
-/**
- * Loads the modules among the nemeses. Each exports either one nemesis or a schedule, which is
- * replaced by its faults.
- */
+/** Loads the user-defined nemeses among the choices. */
 async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<LoadedCode, 'nemeses' | 'userNemeses'>> {
   const nemeses: NemesisSpec[] = [];
   const userNemeses = new Map<string, NemesisKind>();
@@ -152,15 +148,6 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
     }
 
     const loaded = definition ?? (await loadModule('--nemesis', spec.name));
-    if (Array.isArray(loaded)) {
-      if (Object.keys(spec.options).length > 0) {
-        const message = `--nemesis ${formatNemesis(spec)}: a schedule takes no options`;
-        throw new UsageError('bad-schedule', message, { remedy: 'Set them in the schedule file.' });
-      }
-      nemeses.push(...parseScheduleFile(loaded, spec.name));
-      continue;
-    }
-
     const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
     // One nemesis may be listed several times, with different options. Its earlier entry is
     // dropped, so that it does not clash with itself. Two inline definitions of one name must still

@@ -3,39 +3,24 @@ import { isRecord } from '../base/value-checks.ts';
 import type { NemesisSpec } from './spec.ts';
 
 /**
- * One fault in a handwritten schedule: the nemesis, its start time, its duration and its options.
+ * A nemesis and its options as an object, which the API and the configuration accept.
  * Times are either numbers of seconds or strings such as `500ms`. `raft-chaos list nemeses` lists
  * the options.
  *
  * Example: `{ nemesis: 'kill', nodes: ['n2'], at: 12, for: 2 }`
  */
-export interface ScheduledFault {
-  readonly nemesis: string;
-  readonly at: number | string;
-  readonly for: number | string;
+export interface FaultInput {
+  readonly nemesis?: string;
+  readonly at?: number | string;
+  readonly for?: number | string;
   readonly [option: string]: number | string | readonly string[] | undefined;
-}
-
-/**
- * Defines a schedule of faults for `runChaos` or `raft-chaos run --nemesis FILE`. Targets such as
- * `leader` are resolved when a fault begins.
- */
-export function defineSchedule(faults: readonly ScheduledFault[]): readonly ScheduledFault[] {
-  return faults;
-}
-
-/**
- * Converts the fault schedule from a file to nemesis specs. Throws a UsageError if it is malformed.
- */
-export function parseScheduleFile(schedule: readonly unknown[], file: string): readonly NemesisSpec[] {
-  return schedule.map((fault, index) => parseFault(fault, `${file}: fault ${index + 1}`, ['at', 'for']));
 }
 
 /**
  * Converts a fault such as `{ nemesis: 'kill', nodes: ['n2'] }`. Throws a UsageError that begins
  * with `label` if it is malformed.
  */
-export function parseFault(fault: unknown, label: string, required: readonly string[] = []): NemesisSpec {
+export function parseFault(fault: unknown, label: string): NemesisSpec {
   const usageError = (problem: string) =>
     new UsageError('bad-schedule', `${label} ${problem}`, {
       remedy: 'Write each fault as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 } (in seconds).',
@@ -47,10 +32,6 @@ export function parseFault(fault: unknown, label: string, required: readonly str
   const { nemesis: name, ...options } = fault;
   if (typeof name !== 'string') {
     throw usageError('has no "nemesis"');
-  }
-  const missing = required.find((option) => options[option] === undefined);
-  if (missing !== undefined) {
-    throw usageError(`has no "${missing}"`);
   }
 
   const entries = Object.entries(options).flatMap(([option, value]) => {
