@@ -59,7 +59,6 @@ export {
   checkLinearizability,
   checkListAppend,
   checkLongFork,
-  checkMonotonicReads,
   checkOffsets,
   checkProgress,
   checkQueue,

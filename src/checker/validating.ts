@@ -14,7 +14,6 @@ import * as progress from './health/progress.ts';
 import * as bank from './invariants/bank.ts';
 import * as counter from './invariants/counter.ts';
 import * as longFork from './invariants/long-fork.ts';
-import * as monotonic from './invariants/monotonic-reads.ts';
 import * as queue from './invariants/queue.ts';
 import * as registry from './invariants/registry.ts';
 import * as sessions from './invariants/sessions.ts';
@@ -54,8 +53,6 @@ export const checkBank = validatingOneKey(bank.checkBank);
 export const checkCounter = validatingOneKey(counter.checkCounter);
 /** Checks that no two reads see two writes in different orders. */
 export const checkLongFork = validatingOneKey(longFork.checkLongFork);
-/** Checks that no process reads a lower value than before. */
-export const checkMonotonicReads = validatingOneKey(monotonic.checkMonotonicReads);
 /** Checks that no element is dequeued more often than it was enqueued. */
 export const checkQueue = validatingOneKey(queue.checkQueue);
 /** Checks that every enqueued element is dequeued exactly once. */

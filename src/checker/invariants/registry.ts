@@ -6,7 +6,6 @@ import type { CheckerResult } from '../verdict.ts';
 import { bankVocabulary, checkBank } from './bank.ts';
 import { checkCounter, counterVocabulary } from './counter.ts';
 import { checkLongFork, longForkVocabulary } from './long-fork.ts';
-import { checkMonotonicReads, monotonicVocabulary } from './monotonic-reads.ts';
 import { checkQueue, checkTotalQueue, queueVocabulary } from './queue.ts';
 import { checkSessions, sessionsVocabulary } from './sessions.ts';
 import { setVocabulary } from './set.ts';
@@ -104,13 +103,6 @@ export const invariants: readonly Invariant[] = [
       isSubset(functions, ['read', 'write']) &&
       history.some(({ process, value }) => process !== 'nemesis' && Array.isArray(value)) &&
       history.every(hasMicroOps),
-  },
-  {
-    name: 'monotonic-reads',
-    summary: 'a process never reads a lower value of a monotonic counter',
-    functions: monotonicVocabulary.functions,
-    options: [],
-    checker: () => independently(checkMonotonicReads),
   },
   {
     name: 'sessions',
