@@ -52,18 +52,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   };
   const program = createProgram();
   const load = addLazyCommands(program, exit);
-
-  // Shell completion needs the options of every command. Otherwise, `complete` is only in the help.
-  if (args[0] === 'complete') {
-    await load(Object.keys(summaries));
-    const { default: addCompletion } = await import('@bomb.sh/tab/commander');
-    addCompletion(program);
-  } else {
-    program.command('complete');
-    await load(args);
-  }
-  const completeCommand = program.commands.at(-1);
-  completeCommand?.description('print a shell completion script');
+  await load(args);
   addConfigHook(program);
   rejectRepeatedOptions(program);
 
