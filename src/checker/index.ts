@@ -27,7 +27,6 @@ export { type Boundary, boundaryOf, consistencyModelNames } from './elle/models.
 export type { TransactionOptions } from './elle/request.ts';
 export { checkLogs, crashPatterns, type LogPattern, type NodeLog } from './health/log-patterns.ts';
 export type { BankOptions } from './invariants/bank.ts';
-export type { LongForkOptions } from './invariants/long-fork.ts';
 export type { QueueOptions } from './invariants/queue.ts';
 export type { Invariant, InvariantOptions } from './invariants/registry.ts';
 export type { SetFullOptions } from './invariants/set-full.ts';

@@ -23,11 +23,9 @@ const limits = {
   reads: { description: 'number of client reads', min: 0, max: 10 },
   retries: { description: 'number of client messages that may be sent again', min: 0, max: 10 },
   snapshots: { description: 'number of snapshots', min: 0, max: 10 },
-  keptEntries: { description: 'number of entries retained in memory before a snapshot', min: 0, max: 20 },
   transfers: { description: 'maximum leadership transfers per term', min: 0, max: 10 },
   crashes: { description: 'maximum number of crashes', min: 0, max: 100 },
   maxTerm: { description: 'last term in which an election may start', min: 1, max: 100 },
-  heartbeats: { description: 'maximum heartbeats per leader and term', min: 0, max: 100 },
 } as const satisfies { readonly [name in keyof RaftScope]?: { description: string; min: number; max: number } };
 
 /**
@@ -40,11 +38,7 @@ export type ScopeArguments = {
   readonly network?: NetworkKind;
   readonly lossy?: boolean;
   readonly change?: readonly string[];
-  /**
-   * Whether crashed nodes restart. True unless `--no-recovery` is given. Likewise, `lostWrites` is
-   * true unless `--no-lost-writes` is given.
-   */
-  readonly recovery: boolean;
+  /** True unless `--no-lost-writes` is given. */
   readonly lostWrites: boolean;
   readonly prevote?: boolean;
   readonly checkQuorum?: boolean;
@@ -73,7 +67,6 @@ export function addScopeOptions(command: Command): Command {
       'a membership change to request, such as n2,n3~ (~ marks a learner; repeatable)',
       collectValues,
     )
-    .option('--no-recovery', 'crashed nodes stay down')
     .option('--no-lost-writes', 'writes are durable immediately, so crashes lose no data')
     .option('--prevote', 'enable the PreVote phase')
     .option(
@@ -114,7 +107,6 @@ export function resolveScope(args: ScopeArguments): RaftScope {
     network,
     lossy: args.lossy ?? defaultScope.lossy,
     changes: args.change?.map((members) => parseMembers(members, nodes)) ?? defaultScope.changes,
-    recovers: args.recovery && defaultScope.recovers,
     lostWrites: args.lostWrites && defaultScope.lostWrites,
     preVote: args.prevote ?? defaultScope.preVote,
     checkQuorum: args.checkQuorum ?? defaultScope.checkQuorum,

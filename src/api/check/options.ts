@@ -82,7 +82,6 @@ export const checkerOptions = {
     type: booleanType,
     description: 'linearizability: all keys share one sequence of versions or fencing tokens',
   },
-  groupSize: { name: 'groupSize', type: integerType(2), description: 'long-fork: the number of keys in each read' },
   total: {
     name: 'totalAmount',
     type: integerType(0),

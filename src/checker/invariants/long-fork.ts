@@ -14,14 +14,6 @@ import {
   type Success,
 } from './values.ts';
 
-export interface LongForkOptions {
-  /**
-   * The expected number of keys in each read. A read of any other size makes the verdict `unknown`,
-   * unless an anomaly is found. By default, any size is accepted.
-   */
-  readonly groupSize?: number;
-}
-
 export const longForkVocabulary: Vocabulary = {
   name: 'long-fork',
   functions: ['read', 'write', 'txn'],
@@ -41,8 +33,10 @@ export const longForkVocabulary: Vocabulary = {
  *
  * A key that is written twice cannot be checked, because there is no way to tell which write a read
  * missed.
+ *
+ * `rw-register` finds long forks too, but not in a history that records only reads.
  */
-export function checkLongFork(history: readonly Operation[], { groupSize }: LongForkOptions = {}): CheckerResult {
+export function checkLongFork(history: readonly Operation[]): CheckerResult {
   const transactions = validatedCalls(history, longForkVocabulary);
   const writes = collectWrites(transactions);
   const findings = new AnomalyCollector();
@@ -62,10 +56,6 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
       continue;
     }
     reads++;
-    if (groupSize !== undefined && read.keys.length !== groupSize) {
-      const size = plural(read.keys.length, 'key');
-      problems.push(`operation #${pair.completion.index} reads ${size}, but the group size is ${groupSize}`);
-    }
     if (writes.keys.size === 0) {
       compareWithOtherReads(read, firstValues, problems);
     } else {

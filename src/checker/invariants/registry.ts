@@ -17,8 +17,6 @@ import { type Numeric, returnsSum } from './values.ts';
 export interface InvariantOptions {
   /** A single initial value for all keys, or a record that maps each key to its initial value. */
   readonly initial?: unknown;
-  /** For `long-fork`: the number of keys in each read. */
-  readonly groupSize?: number;
   /** For `bank`: the sum of all balances, and whether balances may be negative. */
   readonly total?: Numeric;
   readonly negativeBalances?: boolean;
@@ -97,8 +95,8 @@ export const invariants: readonly Invariant[] = [
     name: 'long-fork',
     summary: 'no two reads see two writes in different orders',
     functions: longForkVocabulary.functions,
-    options: ['groupSize'],
-    checker: (options) => independently((history) => checkLongFork(history, options)),
+    options: [],
+    checker: () => independently(checkLongFork),
     recognizes: (history, functions) =>
       isSubset(functions, ['read', 'write']) &&
       history.some(({ process, value }) => process !== 'nemesis' && Array.isArray(value)) &&

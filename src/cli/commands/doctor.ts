@@ -29,7 +29,6 @@ export function configure(command: Command, exit: Exit): void {
 
   addOptions(command.command('clean'), {})
     .description('remove containers and networks left behind by earlier runs')
-    .option('--all', 'also clean up runs that are still in progress')
     .action(clean);
 }
 
@@ -42,9 +41,9 @@ function printChecks(terminal: Terminal, checks: readonly DoctorCheck[]): void {
   }
 }
 
-async function clean({ all = false, json }: WithJsonFlag<{ all?: boolean }>): Promise<void> {
+async function clean({ json }: WithJsonFlag<object>): Promise<void> {
   const terminal = new Terminal();
-  const { removed, kept } = await cleanDocker({ all });
+  const { removed, kept } = await cleanDocker();
   if (json) {
     return terminal.printJson({ removed, kept });
   }

@@ -55,12 +55,10 @@ function addCrashPointsCommand(command: Command, exit: Exit): void {
   addOptions(crashPoints, { ...commonOptions, timeLimit, ...runsDirOption })
     .description('cut the power before each write and sync in turn, and check that no acknowledged write is lost')
     .option('--points <count>', 'number of crash points to test, one per disk call', '30')
-    .option('--cut <nodes>', 'the nodes that lose power, such as db or n2+n3 (default: all)')
     .addHelpText('after', helpText(crashPointsHelp))
-    .action(async ({ points, cut, ...options }: WithJsonFlag<ChaosOptions> & { points: string; cut?: string }) => {
+    .action(async ({ points, ...options }: WithJsonFlag<ChaosOptions> & { points: string }) => {
       const times = parseIntegerOption('--points', points, 1, 10_000);
-      const target = cut === undefined ? { target: 'all' } : { nodes: cut };
-      const nemesis = { nemesis: 'power', ...target, call: 1, every: 'write', for: '10ms', times };
+      const nemesis = { nemesis: 'power', target: 'all', call: 1, every: 'write', for: '10ms', times };
 
       // A time limit from the configuration or the environment does not apply to crash points.
       const hasLimit = crashPoints.getOptionValueSource('timeLimit') === 'cli';

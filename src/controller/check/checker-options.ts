@@ -32,7 +32,6 @@ export const optionFlags = {
   failedCas: '--failed-cas',
   globalVersions: '--global-versions',
   partial: '--partial',
-  groupSize: '--group-size',
   total: '--total-amount',
   negativeBalances: '--negative-balances',
   atLeastOnce: '--at-least-once',

@@ -8,16 +8,16 @@ export interface CleanReport {
 }
 
 /**
- * Removes the containers and networks of runs whose controller is dead, or of all runs if `all` is
- * set. Only resources with this harness's labels are removed. Images are kept as a cache. Rejects
- * with `no-engine` if no engine responds.
+ * Removes the containers and networks of runs whose controller is dead. Only resources with this
+ * harness's labels are removed. Images are kept as a cache. Rejects with `no-engine` if no engine
+ * responds.
  */
-export async function cleanDocker(options: { readonly all?: boolean } = {}): Promise<CleanReport> {
+export async function cleanDocker(): Promise<CleanReport> {
   const engine = await connectEngine();
   const removed: RemovedResource[] = [];
   const kept: { run: string; reason: string }[] = [];
   for (const cluster of await findClusters(engine)) {
-    const reason = options.all ? null : reasonToKeep(cluster);
+    const reason = reasonToKeep(cluster);
     const keep = (message: string): void => void kept.push({ run: cluster.run, reason: message });
     if (reason === null) {
       removed.push(...(await removeCluster(engine, cluster.id, keep)));
