@@ -9,21 +9,18 @@ export type { CheckOptions } from './api/check/options.ts';
 export { check, replay, runChaos, shrink } from './api/index.ts';
 export type { ChaosOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
 export type { ReplayResult } from './api/replay.ts';
-export type { CheckedRun, RunResult } from './api/run-result.ts';
+export type { RunResult } from './api/run-result.ts';
 export type { ShrinkResult } from './api/shrink/shrink.ts';
 export type { SwarmResult } from './api/swarm.ts';
 export { UsageError } from './base/errors.ts';
 export type { WatchEvent, WatchResponse } from './checker/log/watch.ts';
 export type { Breakpoint } from './cluster/breakpoints.ts';
 export { type Config, defineConfig } from './config.ts';
-export type { BreakpointWait } from './nemesis/breakpoint-wait.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
 export type { NightlyResult } from './nightly/finalize.ts';
 export { type CallOptions, nightly } from './nightly/index.ts';
-export type { Matrix, NightlyOptions } from './nightly/options.ts';
+export type { NightlyOptions } from './nightly/options.ts';
 export type { ProgressEvent } from './nightly/progress.ts';
-export type { RunDigest } from './report/digest.ts';
-export type { MigrationCommand } from './simulator/databases/postgres/content.ts';
 export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export { clientProgram } from './system/client-program.ts';
@@ -32,7 +29,6 @@ export type {
   Action,
   Actions,
   AppliedState,
-  ClientFactory,
   ClusterChanges,
   ClusterInfo,
   Dependency,
@@ -77,18 +73,13 @@ export type {
 export { defineWorkload } from './workload/define-workload.ts';
 export { readAt } from './workload/final-reads.ts';
 export { limit, mix, phases, reserve, stagger, timeLimit } from './workload/generators.ts';
-export { type KeyOptions, type KeyRun, perKey } from './workload/per-key.ts';
+export { type KeyRun, perKey } from './workload/per-key.ts';
 export type {
   CheckerContext,
   FinalRead,
-  IdleClient,
-  Lag,
   OperationGenerator,
-  OperationHandler,
-  Perform,
   Workload,
   WorkloadChecker,
   WorkloadContext,
-  WorkloadOptions,
   WorkloadRun,
 } from './workload/workload.ts';

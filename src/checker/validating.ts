@@ -5,17 +5,13 @@
 import { type HistoryInput, validateHistory, validateStream } from '../history/in-memory.ts';
 import * as pairing from '../history/operation.ts';
 import { type Operation, RejectedOperationError } from '../history/operation.ts';
-import * as analyze from './analyze.ts';
 import * as composition from './compose.ts';
 import * as invariant from './define-invariant.ts';
 import * as elle from './elle/check.ts';
-import * as faults from './health/faults.ts';
-import * as progress from './health/progress.ts';
 import * as bank from './invariants/bank.ts';
 import * as counter from './invariants/counter.ts';
 import * as longFork from './invariants/long-fork.ts';
 import * as queue from './invariants/queue.ts';
-import * as registry from './invariants/registry.ts';
 import * as sessions from './invariants/sessions.ts';
 import * as set from './invariants/set-full.ts';
 import * as ids from './invariants/unique-ids.ts';
@@ -27,26 +23,16 @@ import * as watch from './log/watch.ts';
 
 /** Pairs invocations with their completions, in invocation order. */
 export const pairOperations = validating(pairing.pairOperations);
-/** Runs checkers by name, and adds the faults, outages and figures of the history. */
-export const analyzeHistory = validating(analyze.analyzeHistory);
-/** Returns `unknown` if no operation succeeded under faults, or if no fault took effect. */
-export const checkRunSanity = validating(analyze.checkRunSanity);
 /** Combines checkers by name. The worst verdict wins, and a checker that throws is `unknown`. */
 export const compose = validatingFactory(composition.compose);
 /** Creates a checker that checks each key separately. Keyless operations belong to every key. */
 export const independently = validatingFactory(composition.independently);
-/** Splits a history by key. Operations keep their indices. */
-export const splitByKey = validating(composition.splitByKey);
 /** Creates a checker from a function that finds violations among all calls, sorted by start. */
 export const defineInvariant = validatingFactory(invariant.defineInvariant);
 /** Checks the isolation of transactions that read and append to lists. */
 export const checkListAppend = streamingOneKey(elle.checkListAppend);
 /** Checks the isolation of transactions that read and write registers. */
 export const checkRwRegister = streamingOneKey(elle.checkRwRegister);
-/** Returns the faults that a run's or Jepsen's nemesis recorded. Times are in nanoseconds. */
-export const extractFaults = validating(faults.extractFaults);
-/** Checks that the system served clients while a majority of its nodes was healthy. */
-export const checkProgress = validating(progress.checkProgress);
 /** Checks that transfers between accounts keep the total that every read shows. */
 export const checkBank = validatingOneKey(bank.checkBank);
 /** Checks that every read lies between the acknowledged and the attempted additions. */
@@ -73,11 +59,6 @@ export const checkOffsets = streaming(offsets.checkOffsets);
 export const checkTotalOrder = streaming(totalOrder.checkTotalOrder);
 /** Checks a stream of changes against etcd's guarantees for watches. */
 export const checkWatch = streaming(watch.checkWatch);
-/** The checkers of data types, with their names and options. */
-export const invariants: readonly registry.Invariant[] = registry.invariants.map((entry) => ({
-  ...entry,
-  checker: validatingFactory(entry.checker),
-}));
 
 type Reader<History, Rest extends unknown[], Result> = (history: History, ...rest: Rest) => Result;
 

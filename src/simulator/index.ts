@@ -7,17 +7,9 @@
 export type { Callback, Outcome } from '../base/errors.ts';
 export { ChaosError } from '../base/errors.ts';
 export type { Clock, Timer } from '../base/ports/clock.ts';
-export { nowMs, sleep, toPromise } from '../base/ports/clock.ts';
-export type {
-  ClockChange,
-  DelayDistribution,
-  DiskCounters,
-  DiskFault,
-  DiskOperationKind,
-  LinkCondition,
-  LinkTraffic,
-} from '../base/ports/conditions.ts';
-export type { DirectoryLock, Disk, DiskFile } from '../base/ports/disk.ts';
+export { sleep, toPromise } from '../base/ports/clock.ts';
+export type { ClockChange, DelayDistribution, DiskFault, LinkCondition } from '../base/ports/conditions.ts';
+export type { Disk, DiskFile } from '../base/ports/disk.ts';
 export type {
   Address,
   ApiHandler,
@@ -30,7 +22,6 @@ export type {
   RequestClient,
   RequestServer,
 } from '../base/ports/network.ts';
-export type { Socket, SocketEvents, Sockets } from '../base/ports/sockets.ts';
 export type { Random } from '../base/random.ts';
 export { realClock } from '../base/real/clock.ts';
 export { realDisk } from '../base/real/disk.ts';
@@ -40,8 +31,6 @@ export { httpRequestServer } from '../base/real/request-server.ts';
 export type { VirtualClock } from './world/clock.ts';
 export { lostTransmission } from './world/connection.ts';
 export type { MemoryDisk, MemoryDiskOptions } from './world/disk.ts';
-export type { DiskOutcome } from './world/disk-scheduler.ts';
-export type { DiskOperation } from './world/file-calls.ts';
 export type { MemoryNetwork, MemoryNetworkOptions } from './world/network.ts';
 export {
   type HostPorts,
