@@ -16,7 +16,7 @@ const parts = [
   { part: 'checker', member: 'checkCounter', installs: ['@raft-chaos/checker', 'valibot'] },
 ];
 
-const subpaths = [...parts, { part: 'model', member: 'raftModel' }, { part: 'simulator', member: 'memoryWorld' }];
+const subpaths = [...parts, { part: 'model', member: 'plainModel' }, { part: 'simulator', member: 'memoryWorld' }];
 
 const entries = {
   'raft-chaos': 'runChaos',

@@ -8,7 +8,6 @@ import {
   check,
   defineConfig,
   defineNemesis,
-  defineSchedule,
   defineSystem,
   defineWorkload,
   nightly,
@@ -38,7 +37,7 @@ const workloadThatIs = (valid: boolean) =>
   });
 
 describe('options are values', () => {
-  it('accepts a schedule, a nemesis and an undefined option', async () => {
+  it('accepts a fault, a nemesis and an undefined option', async () => {
     await withDirectory(async (runsDir) => {
       const freeze = defineNemesis({
         name: 'freeze',
@@ -47,8 +46,8 @@ describe('options are values', () => {
         observe: (node) => node.get('/status'),
         hasEffect: (_, during) => during === null,
       });
-      const schedule = defineSchedule([{ nemesis: 'kill', nodes: ['n2'], at: 0.1, for: 0.2 }]);
-      const options = { ...small, timeLimit: 6, runsDir, nemesis: [...schedule, freeze], readers: undefined };
+      const kill = { nemesis: 'kill', nodes: ['n2'], at: 0.1, for: 0.2 };
+      const options = { ...small, timeLimit: 6, runsDir, nemesis: [kill, freeze], readers: undefined };
       const { details } = await runChaos(options);
       const faults = [
         expect.objectContaining({ nemesis: 'kill', hit: ['n2'] }),

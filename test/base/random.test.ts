@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type Random, reseedableRandom, seededRandom } from '../../src/base/random.ts';
+import { type Random, seededRandom, timeSeededRandom } from '../../src/base/random.ts';
 import { dependentPairs } from '../support/independence.ts';
 
 const draws = (random: Random, count: number): readonly number[] =>
@@ -9,9 +9,7 @@ it('draws the same numbers at the same time, regardless of earlier draws', () =>
   let nowNs = 0;
   const drawn = (before: number): readonly number[] => {
     nowNs = 0;
-    const random = reseedableRandom(7)
-      .timeSeeded(() => nowNs)
-      .fork('link');
+    const random = timeSeededRandom(7, () => nowNs).fork('link');
     draws(random, before);
     nowNs = 80e6;
     return draws(random, 5);
@@ -19,17 +17,13 @@ it('draws the same numbers at the same time, regardless of earlier draws', () =>
   expect(drawn(0)).toEqual(drawn(100));
 });
 
-it('draws uniform numbers that differ per interval, per stream and after reseeding', () => {
+it('draws uniform numbers that differ per interval and per stream', () => {
   let nowNs = 0;
-  const root = reseedableRandom(1);
-  const streams = ['a', 'b'].map((label) => root.timeSeeded(() => nowNs).fork(label));
+  const streams = ['a', 'b'].map((label) => timeSeededRandom(1, () => nowNs).fork(label));
   const seen: number[] = [];
-  for (const renewal of ['first', 'second']) {
-    root.reseed(renewal);
-    for (nowNs = 0; nowNs < 1e9; nowNs += 10e6) {
-      for (const stream of streams) {
-        seen.push(...draws(stream, 10));
-      }
+  for (nowNs = 0; nowNs < 2e9; nowNs += 10e6) {
+    for (const stream of streams) {
+      seen.push(...draws(stream, 10));
     }
   }
   const tenths = Array.from({ length: 10 }, (_, tenth) => seen.filter((value) => Math.floor(value / 100) === tenth));

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
-import { analyzeStream } from '../../src/checker/analyze.ts';
-import { analyzeHistory, checkSetFull, checkTotalOrder } from '../../src/checker/index.ts';
+import { analyzeHistory, analyzeStream } from '../../src/checker/analyze.ts';
+import { checkSetFull, checkTotalOrder } from '../../src/checker/index.ts';
 import type { CheckerResult } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { NemesisScript } from './nemesis-script.ts';

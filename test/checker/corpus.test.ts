@@ -16,7 +16,6 @@ interface Entry {
     readonly initial?: unknown;
     readonly 'nil-read'?: 'absent' | 'unknown';
     readonly 'failed-cas'?: 'value-differed' | 'never-happened';
-    readonly 'group-size'?: number;
   };
 }
 
@@ -40,12 +39,11 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
     let checkMs = 0;
     for (const { file, format, model, valid, options = {} } of entries) {
       const { operations } = readHistory(`${corpus}/${file}`, format);
-      const { initial, 'nil-read': nilRead, 'failed-cas': failedCas, 'group-size': groupSize } = options;
+      const { initial, 'nil-read': nilRead, 'failed-cas': failedCas } = options;
       const request = {
         ...(initial === undefined ? {} : { initial }),
         ...(nilRead === undefined ? {} : { nilRead }),
         ...(failedCas === undefined ? {} : { failedCas }),
-        ...(groupSize === undefined ? {} : { groupSize }),
       };
       const start = performance.now();
       const results = checkHistory(operations, { ...selectionOf(model), format, ...request });

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { captured, linesOfCode, namesIn, pageAt, pagePaths } from '../support/pages.ts';
-import { run, runInProcess, withDirectory } from './command-line.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
 
 /** The help text of a command, unwrapped to one line per option and subcommand. */
 async function helpOf(...args: readonly string[]): Promise<string> {
@@ -35,15 +35,10 @@ const optionsIn = (help: string): string[] => captured(help, /^ {2}(--[a-z-]+)/g
 
 it('prints help for every command', async () => {
   const commands = commandsIn(await helpOf());
-  expect(commands.map(([name]) => name)).toEqual(expect.arrayContaining(['run', 'check', 'model', 'complete']));
+  expect(commands.map(([name]) => name)).toEqual(expect.arrayContaining(['run', 'check', 'model']));
   for (const [name] of commands) {
     expect(await helpOf(name)).toMatch(new RegExp(`^Usage: raft-chaos ${name} `));
   }
-});
-
-it('completes a command line in a shell', async () => {
-  const { stdout } = await run(['complete', '--', 'run', '--nem']);
-  expect(stdout).toMatch(/^--nemesis\t/);
 });
 
 it('supports every command and option that the docs use', async () => {

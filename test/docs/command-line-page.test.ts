@@ -136,7 +136,6 @@ it('docs/reference/command-line.md is generated from the commands (update it wit
     'These options come before the command:',
     ...optionsOf(program),
     ...commands.flatMap(sectionOf),
-    'For tab completion, add `source <(raft-chaos complete bash)` to the startup file of Bash, which needs the package `bash-completion`. Zsh works the same way, and fish takes `raft-chaos complete fish | source`.',
   ];
   await expect(`${page.join('\n\n')}\n`).toMatchFileSnapshot('../../docs/reference/command-line.md');
 });

@@ -53,8 +53,7 @@ it('every function that takes a history refuses an unknown field, with its line'
   const checks = Object.entries(api).filter(([name]) => /^check(?!Logs)/.test(name));
   const readers = [
     ...checks.map(([, check]) => check),
-    ...api.invariants.map((invariant) => invariant.checker({})),
-    ...[api.analyzeHistory, api.extractFaults, api.pairOperations, api.splitByKey],
+    api.pairOperations,
     ...[api.compose({}), api.independently(api.checkCounter), api.defineInvariant(() => [])],
   ] as ((history: unknown) => unknown)[];
   for (const read of readers) {

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { checkLongFork } from '../../../src/checker/invariants/long-fork.ts';
-import { checkMonotonicReads } from '../../../src/checker/invariants/monotonic-reads.ts';
 import { checkSessions } from '../../../src/checker/invariants/sessions.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { checkRandomly, mutated, randomHistory, type Shared, script, sequential } from './random-histories.ts';
@@ -14,7 +13,7 @@ describe('long-fork', () => {
 
   it('finds two reads that see two writes in different orders', () => {
     const history = sequential(write('x'), write('y'), read(['x', 1], ['y', null]), read(['y', 1], ['x', null]));
-    expect(checkLongFork(history, { groupSize: 2 })).toMatchObject({
+    expect(checkLongFork(history)).toMatchObject({
       valid: false,
       anomalies: [{ kind: 'long-fork', operations: [5, 7], details: { keys: ['y', 'x'] } }],
     });
@@ -29,10 +28,6 @@ describe('long-fork', () => {
       read(['y', 1], ['x', 1]),
     );
     expect(checkLongFork(history).valid).toBe(true);
-    expect(checkLongFork(history, { groupSize: 3 })).toMatchObject({
-      valid: 'unknown',
-      reason: expect.stringContaining('reads 2 keys, but the group size is 3'),
-    });
   });
 
   it('finds values that nobody wrote', () => {
@@ -107,32 +102,6 @@ describe('long-fork', () => {
       ),
     );
     expect(checkLongFork(history).anomalies.some(({ kind }) => kind === 'long-fork')).toBe(isForked);
-  });
-});
-
-describe('monotonic-reads', () => {
-  it('compares each read with the earlier reads of the same process', () => {
-    const history = sequential(
-      [0, 'read', null, null],
-      [0, 'read', null, 1],
-      [1, 'read', null, 3],
-      [0, 'read', null, 2],
-      [1, 'read', null, 2],
-    );
-    expect(checkMonotonicReads(history)).toMatchObject({
-      valid: false,
-      anomalies: [{ kind: 'non-monotonic-read', operations: [5, 9] }],
-    });
-    expect(checkMonotonicReads(history.slice(0, 8)).valid).toBe(true);
-  });
-
-  it('treats nil as less than any number', () => {
-    expect(checkMonotonicReads(sequential([0, 'read', null, 0], [0, 'read', null, null])).valid).toBe(false);
-  });
-
-  it('is unknown if no process read twice', () => {
-    expect(checkMonotonicReads(sequential([0, 'read', null, 1], [1, 'read', null, 0])).valid).toBe('unknown');
-    expect(() => checkMonotonicReads(sequential([0, 'read', null, []]))).toThrow('operation 1');
   });
 });
 

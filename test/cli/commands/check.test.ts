@@ -252,14 +252,8 @@ describe('invariant checkers', () => {
     ['its total may be given', reads('{0 5, 1 5}'), ['--checker', 'bank', '--total-amount', '11'], 1],
     ['no balance is below zero', reads('{0 11, 1 -1}'), ['--checker', 'bank'], 1],
     ['unless that is allowed', reads('{0 11, 1 -1}'), ['--checker', 'bank', '--negative-balances'], 0],
-    ['a group has a size', reads('[[:r 0 1] [:r 1 nil]]'), ['--checker', 'long-fork', '--group-size', '2'], 0],
+    ['long-fork needs no writes', reads('[[:r 0 1] [:r 1 nil]]'), ['--checker', 'long-fork'], 0],
     ['long-fork is inferred from its reads', reads('[[:r 0 1] [:r 1 nil]]', '[[:r 1 1] [:r 0 nil]]'), [], 1],
-    [
-      'reads must match the group size',
-      reads('[[:r 0 1] [:r 1 nil]]'),
-      ['--checker', 'long-fork', '--group-size', '3'],
-      2,
-    ],
   ])('%s', async (_, text, args, status) => {
     expect((await check(text, ...args)).status).toBe(status);
   });
@@ -326,7 +320,6 @@ describe('bad usage', () => {
     [['--model', 'juggling'], 'there is no model "juggling"', 'cas-register'],
     [['--model', 'cas-regsiter'], 'there is no model "cas-regsiter"', 'Did you mean cas-register?'],
     [['--checker', 'juggling'], 'there is no checker "juggling"', 'linearizability'],
-    [['--checker', 'long-fork', '--group-size', '1'], '--group-size "1"', 'an integer'],
     [['--checker', 'bank'], 'line 1: operation 0 (write): bank', '--model cas-register'],
     [
       ['--consistency-models', 'perfect', '--checker', 'list-append'],

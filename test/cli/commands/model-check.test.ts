@@ -149,7 +149,6 @@ describe('model check', () => {
     [['--model', 'examples/models/two-phase-commit.ts', '--diagram', 'x.svg'], 'no actors to draw'],
     [['--memory', 'much'], '--memory "much"'],
     [['--compat', 'raft-lite', '--crashes', '9', '--reads', '5', '--lossy'], '--lossy, --reads, --crashes: --compat'],
-    [['--compat', 'raft-lite', '--no-recovery'], '--no-recovery: --compat raft-lite supports only'],
     [['--compat', 'raft-lite', '--no-lost-writes', '--max-term', '3'], '--max-term, --no-lost-writes: --compat'],
     [['--compat', 'raft-lite', '--bug', 'lost-ack'], '--bug: --compat raft-lite supports only'],
     [['--members', '4'], '--members "4"'],

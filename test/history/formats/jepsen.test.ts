@@ -91,7 +91,7 @@ describe('fields', () => {
     expect(() => read([`{:type :ok, :f :read, ${fields}}`])).toThrow(message);
   });
 
-  it.each(['sessions', 'long-fork', 'monotonic-reads'])('%s refuses final reads', (checker) => {
+  it.each(['sessions', 'long-fork'])('%s refuses final reads', (checker) => {
     expect(() => checkHistory(read([call('read', 'nil', '1', ':final? true')]), { checker, format: 'edn' })).toThrow(
       /final reads/,
     );

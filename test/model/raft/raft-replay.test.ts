@@ -1,8 +1,9 @@
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import type { SystemState } from '../../../src/model/actors/state-hash.ts';
+import type { ActorAction } from '../../../src/model/actors/transitions.ts';
 import { searchBreadthFirst } from '../../../src/model/breadth-first.ts';
-import type { ActorAction, SystemState } from '../../../src/model/index.ts';
 import type { Path, PathStep } from '../../../src/model/path.ts';
 import { type RaftModel, raftModel } from '../../../src/model/raft/raft-model.ts';
 import { defaultScope, type RaftScope, raftLiteScope } from '../../../src/model/raft/scope.ts';

@@ -44,10 +44,6 @@ describe('a nightly run with failures', () => {
     expect(positions).toEqual(positions.toSorted((a, b) => a - b));
   });
 
-  it('does not offer to find the commit of a planted bug', () => {
-    expect(text.match(/raft-chaos nightly bisect/g)).toHaveLength(1);
-  });
-
   it('has the same results in junit.xml: failures, and errors for inconclusive tests', () => {
     const xml = renderNightlyJunit(failingNightly());
     expect(xml).toContain('tests="26" failures="3" errors="1"');

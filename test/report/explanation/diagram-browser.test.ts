@@ -44,8 +44,7 @@ function render(): string {
   });
   const run = lostRun();
   const options = { ...run.test.options, system: { ...run.test.options.system, dependencies: longNames } };
-  const noReturn = { before: { fromMs: 8199, count: 20, failed: 1 }, after: { fromMs: 8200, count: 20, failed: 20 } };
-  const input = reportInput({ ...run, test: { ...run.test, options, noReturn } });
+  const input = reportInput({ ...run, test: { ...run.test, options } });
   const sample = { packed: packSteps(wholeRun.flat()), momentsNs: [5e9], radiusNs: { important: null, routine: 1e9 } };
   const explanations = [{ steps, cause, omitted: { messages: 12, others: 0 } }];
   return renderReport({ ...input, explanations, runSteps: { ...input.runSteps, ...sample } });
@@ -96,7 +95,6 @@ describe.skipIf(chromiumPath === false)('the diagram in a browser', () => {
     expect(await current(page).textContent()).toContain('Cause n1 responds too early');
     await expectInSight(page, current(page));
     expect(await page.locator('#diagram svg').isVisible()).toBe(width > 390);
-    expect(await page.locator('#diagram .no-return').textContent()).toContain('before 20');
     expect(await page.locator('#diagram-note').textContent()).toContain('Not shown: 12 messages');
     expect(await page.locator('#diagram .source').textContent()).toBe(`src/${hostile}.ts:7`);
     const header = page.locator('#diagram details code');

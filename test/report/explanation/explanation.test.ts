@@ -12,7 +12,6 @@ import type { RecoveredTrace, TraceEvent, TraceLine } from '../../../src/raft-ru
 import { chooseSteps, maxSteps } from '../../../src/report/explanation/choose-steps.ts';
 import type { RunSteps } from '../../../src/report/explanation/diagram-data.ts';
 import { ExplanationBuilder } from '../../../src/report/explanation/explanation-builder.ts';
-import { describeNoReturn, noReturnNs } from '../../../src/report/explanation/no-return.ts';
 import { responseStep } from '../../../src/report/explanation/operations.ts';
 import { readDiagram } from '../../../src/report/explanation/read-explanation.ts';
 import { StepSampler } from '../../../src/report/explanation/run-steps.ts';
@@ -551,32 +550,6 @@ describe('the steps that are shown', () => {
     const { steps, omitted } = chooseSteps(again, focus);
     expect(steps.map(({ text }) => text)).toEqual(['at 800', expect.stringMatching(/^at 898 .* 99 times/)]);
     expect(omitted).toEqual({ messages: 0, others: 97 });
-  });
-});
-
-describe('the point of no return', () => {
-  const steps = [
-    { timeNs: 5e6, kind: 'event', nodes: ['n1'], text: 'a heartbeat', priority: 6 },
-    { timeNs: 7.5e6, kind: 'event', nodes: ['n1'], text: 'a heartbeat', priority: 6 },
-    { timeNs: 7.6e6, kind: 'event', nodes: ['n1'], text: 'n1 is cut off', priority: 2 },
-    { timeNs: 9e6, kind: 'event', nodes: ['n1'], text: 'a write is lost', priority: 1 },
-  ] as const;
-  const after = { fromMs: 8, count: 20, failed: 19 };
-
-  it('has a line, and its decisive step is the cause', () => {
-    const point = { after, before: { fromMs: 7, count: 20, failed: 3 } };
-    expect(describeNoReturn(point)).toMatchSnapshot();
-    expect(noReturnNs(point)).toBe(8e6);
-    expect(chooseSteps(steps, emptyFocus, point).cause?.text).toBe('n1 is cut off');
-  });
-
-  it.each([
-    ['rose only slightly', { fromMs: 7, count: 20, failed: 16 }],
-    ['was high from the start', null],
-  ])('has neither if the failure rate %s', (_, before) => {
-    expect(describeNoReturn({ after, before })).toMatchSnapshot();
-    expect(noReturnNs({ after, before })).toBeNull();
-    expect(chooseSteps(steps, emptyFocus, { after, before }).cause).toBeNull();
   });
 });
 

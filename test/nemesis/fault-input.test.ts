@@ -1,19 +1,17 @@
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { defineSchedule, parseScheduleFile } from '../../src/nemesis/schedule-file.ts';
+import { parseFault } from '../../src/nemesis/fault-input.ts';
 import { formatNemesis } from '../../src/nemesis/spec.ts';
 import { specOf } from '../support/spec.ts';
 
-const toNemeses = (faults: readonly unknown[], file: string) => parseScheduleFile(faults, file).map(formatNemesis);
-
-const schedule = defineSchedule([
+const nemeses = [
   { nemesis: 'partition', shape: 'isolate-leader', at: 2, for: 3 },
   { nemesis: 'kill', nodes: ['n2', 'n3'], at: '4s', for: '1500ms' },
   { nemesis: 'partition', nodes: ['n1'], shape: 'one-way', at: 7, for: 1 },
-]);
+].map((fault) => formatNemesis(parseFault(fault, 'fault')));
 
-it('a schedule file converts to command-line nemeses', () => {
-  expect(toNemeses(schedule, 'its.ts')).toEqual([
+it('fault objects convert to command-line nemeses', () => {
+  expect(nemeses).toEqual([
     'partition:shape=isolate-leader:at=2:for=3',
     'kill:nodes=n2+n3:at=4s:for=1500ms',
     'partition:nodes=n1:shape=one-way:at=7:for=1',
@@ -21,7 +19,7 @@ it('a schedule file converts to command-line nemeses', () => {
 });
 
 it('scheduled faults start on time, may overlap, and resolve the leader when they start', async () => {
-  const options = { backend: 'sim', nemeses: toNemeses(schedule, 'its.ts'), timeLimitMs: 9000, rate: 10 } as const;
+  const options = { backend: 'sim', nemeses, timeLimitMs: 9000, rate: 10 } as const;
   const { results } = await simulateRun(specOf(options, 1));
   expect(results.valid, results.summary).toBe(true);
   const [isolated, killed, oneWay] = results.faults;
@@ -36,13 +34,12 @@ it('scheduled faults start on time, may overlap, and resolve the leader when the
 });
 
 it.each([
-  [[1], 'fault 1 is not an object'],
-  [[{ at: 1, for: 1 }], 'has no "nemesis"'],
-  [[{ nemesis: 'kill', at: 1 }], 'has no "for"'],
-  [[{ nemesis: 'kill', at: 1, for: 1, target: { leader: true } }], 'has an invalid "target"'],
-  [[{ nemesis: 'kill', at: 1, for: 1, target: 'one,leader' }], 'has an invalid "target"'],
-])('refuses %j', (faults, reason) => {
-  expect(() => toNemeses(faults, 'its.json')).toThrow(reason);
+  [1, 'fault 1 is not an object'],
+  [{ at: 1, for: 1 }, 'has no "nemesis"'],
+  [{ nemesis: 'kill', at: 1, for: 1, target: { leader: true } }, 'has an invalid "target"'],
+  [{ nemesis: 'kill', at: 1, for: 1, target: 'one,leader' }, 'has an invalid "target"'],
+])('refuses %j', (fault, reason) => {
+  expect(() => parseFault(fault, 'fault 1')).toThrow(reason);
 });
 
 it.each([
