@@ -15,18 +15,25 @@ const entries: Readonly<Record<string, string>> = {
 };
 
 /**
- * The names that an entry point exports: those in its export lists, after any `as`, and those that
- * it declares.
+ * The names that a source file exports: those in its export lists, after any `as`, those that it
+ * declares, and those behind `export *`.
  */
-function exportsOf(entry: string): string[] {
-  const source = sourceOf(entries[entry] ?? '');
+function exportsOf(file: string): string[] {
+  const source = sourceOf(file);
   return [
     ...captured(source, /^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => captured(list, /(\w+)\s*(?:,|$)/g)),
     ...captured(source, /^export (?:\* as|(?:async )?function|const|class|interface|type) (\w+)/gm),
+    ...captured(source, /^export (?:type )?\* from '(.*)'/gm).flatMap((path) => exportsOf(join(dirname(file), path))),
   ];
 }
 
-const isExported = (name: string, entry: string): boolean => exportsOf(entry).includes(name);
+it.each(Object.entries(entries))('the exports of %s are those in its snapshot', async (entry, file) => {
+  await expect(`${[...new Set(exportsOf(file))].sort().join('\n')}\n`).toMatchFileSnapshot(
+    `__snapshots__/exports/${entry}.txt`,
+  );
+});
+
+const isExported = (name: string, entry: string): boolean => exportsOf(entries[entry] ?? '').includes(name);
 
 it('a word in an import path is not an export', () => {
   expect(['defineConfig', 'Config'].filter((name) => !isExported(name, 'raft-chaos'))).toEqual([]);
