@@ -23,27 +23,21 @@ export type { NightlyOptions } from './nightly/options.ts';
 export type { ProgressEvent } from './nightly/progress.ts';
 export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';
+export type { Action, Actions, ClusterChanges } from './system/actions.ts';
 export { clientProgram } from './system/client-program.ts';
+export type { ClusterInfo, NodeDescriptor } from './system/cluster-info.ts';
 export { defineSystem } from './system/define-system.ts';
 export type {
-  Action,
-  Actions,
-  AppliedState,
-  ClusterChanges,
-  ClusterInfo,
   Dependency,
   FinalCheck,
-  ImageSetup,
-  ImageSource,
-  NodeDescriptor,
-  NodeStatus,
   PrepareRequest,
   Readiness,
   SystemClients,
   SystemDefinition,
-  SystemMember,
   SystemOption,
 } from './system/definition.ts';
+export type { ImageSetup, ImageSource } from './system/image.ts';
+export type { AppliedState, NodeStatus, SystemMember } from './system/node-status.ts';
 export { raftTraces } from './system/observer.ts';
 export { type HttpResponse, NotLeader, Refused, ResponseError, type TestedNode } from './system/tested-node.ts';
 export type { SystemTuning } from './system/tuning.ts';

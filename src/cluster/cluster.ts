@@ -20,16 +20,13 @@ import type {
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { ExitCause, MachineLoadValue, NodeConnection, ShutdownValue } from '../history/event-values.ts';
-import {
-  type ClusterInfo,
-  dependenciesOf,
-  existingNodesOf,
-  type NodeStatus,
-  type SystemDefinition,
-  survives,
-  type WriteDelay,
-} from '../system/definition.ts';
+import type { ClusterInfo } from '../system/cluster-info.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import { dependenciesOf, survives } from '../system/dependencies.ts';
+import { existingNodesOf } from '../system/image.ts';
+import type { NodeStatus } from '../system/node-status.ts';
 import type { FlippedBit, TriggerStep } from '../system/observer.ts';
+import type { WriteDelay } from '../system/simulated-machine.ts';
 import type { Breakpoints } from './breakpoints.ts';
 import type { Maintenance } from './maintenance.ts';
 

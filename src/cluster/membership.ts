@@ -3,7 +3,8 @@
 
 import { ChaosError, failure, type Outcome, success } from '../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
-import type { Actions, NodeDescriptor } from '../system/definition.ts';
+import type { Actions } from '../system/actions.ts';
+import type { NodeDescriptor } from '../system/cluster-info.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
 import { awaitResponse, findLeader, nodeStatus, type ReportedStatus } from './status.ts';

@@ -2,7 +2,7 @@
 
 import { getOrCreate } from '../base/multimap.ts';
 import { deadlineAfter, pollUntil, withTimeout } from '../base/ports/clock.ts';
-import type { NodeStatus } from '../system/definition.ts';
+import type { NodeStatus } from '../system/node-status.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
 

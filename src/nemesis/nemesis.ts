@@ -12,7 +12,8 @@
 
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { ClusterInfo, SystemDefinition } from '../system/definition.ts';
+import type { ClusterInfo } from '../system/cluster-info.ts';
+import type { SystemDefinition } from '../system/definition.ts';
 import type { StepKind } from '../system/observer.ts';
 
 /** A nemesis (the part of a test that injects faults), configured with its options and schedule. */

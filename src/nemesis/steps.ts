@@ -1,7 +1,7 @@
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { nodeStatus } from '../cluster/status.ts';
-import type { NodeStatus } from '../system/definition.ts';
+import type { NodeStatus } from '../system/node-status.ts';
 import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
 
 const statusTimeoutMs = 300;

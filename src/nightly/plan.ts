@@ -17,7 +17,7 @@ import { type RunOptions, runOptions, systemOptionsType } from '../controller/sp
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { formatNemeses } from '../nemesis/spec.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
-import { canBeSimulated } from '../system/definition.ts';
+import { canBeSimulated } from '../system/backends.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
 import { plannedSituations, swarmSituations } from './coverage.ts';
 import type { PastNightly } from './nightly-record.ts';

@@ -1,5 +1,6 @@
 import { formatAddress } from '../base/ports/network.ts';
-import type { Actions, NodeDescriptor } from '../system/definition.ts';
+import type { Actions } from '../system/actions.ts';
+import type { NodeDescriptor } from '../system/cluster-info.ts';
 import { post } from './clients.ts';
 import { peerPort } from './program/settings.ts';
 

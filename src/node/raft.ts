@@ -1,7 +1,10 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
-import type { ClusterInfo, ImageSource, NodeStatus, SystemDefinition } from '../system/definition.ts';
+import type { ClusterInfo } from '../system/cluster-info.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import type { ImageSource } from '../system/image.ts';
+import type { NodeStatus } from '../system/node-status.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import { raftActions } from './actions.ts';
 import { raftClients } from './clients.ts';

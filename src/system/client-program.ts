@@ -3,7 +3,8 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { tryParseJson } from '../base/value-checks.ts';
 import { notSentCode } from '../checker/health/unsent.ts';
-import type { ClientFactory, ClusterInfo } from './definition.ts';
+import type { ClusterInfo } from './cluster-info.ts';
+import type { ClientFactory } from './definition.ts';
 import { clientExitedCode, NotLeader, Refused, startingClients, type TestedNode } from './tested-node.ts';
 
 /** The results of `clientProgram`, whose real processes cannot reach simulated nodes. */

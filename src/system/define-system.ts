@@ -6,8 +6,10 @@ import * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
 import { findProblems, simpleName } from '../base/schemas.ts';
 import { type Fields, isRecord, recordOf } from '../base/value-checks.ts';
-import { type ImageSource, isWorker, type SystemDefinition } from './definition.ts';
+import type { SystemDefinition } from './definition.ts';
 import { expectedImage, imageSchema, systemSchema } from './definition-schema.ts';
+import { isWorker } from './dependencies.ts';
+import type { ImageSource } from './image.ts';
 
 /**
  * Validates and returns the definition of a system under test. Throws a UsageError that lists every

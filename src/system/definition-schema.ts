@@ -1,6 +1,5 @@
 // The type of each field of a system's definition. The rules that span several fields are in
-// define-system.ts. A field that is added to definition.ts does not compile until it is listed
-// here.
+// define-system.ts. A field that is added to the types does not compile until it is listed here.
 
 import * as v from 'valibot';
 import {

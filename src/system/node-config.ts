@@ -1,7 +1,8 @@
 import { UsageError } from '../base/errors.ts';
 import { noteCredentials, noteSettings } from '../base/secrets/secrets.ts';
 import { isText, isTexts } from '../base/value-checks.ts';
-import type { ClusterInfo, NodeDescriptor, SystemDefinition } from './definition.ts';
+import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
+import type { SystemDefinition } from './definition.ts';
 
 interface NodeConfig {
   readonly command: readonly string[];

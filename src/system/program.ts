@@ -2,13 +2,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { present } from '../base/assert.ts';
 import { getOrCreate } from '../base/multimap.ts';
-import {
-  type ClusterInfo,
-  dependenciesOf,
-  type NodeDescriptor,
-  programOf,
-  type SystemDefinition,
-} from './definition.ts';
+import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
+import type { SystemDefinition } from './definition.ts';
+import { dependenciesOf, programOf } from './dependencies.ts';
 import { resolveNodeField } from './node-config.ts';
 
 /**

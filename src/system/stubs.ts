@@ -1,4 +1,6 @@
-import { dependenciesOf, existingNodesOf, type SystemDefinition } from './definition.ts';
+import type { SystemDefinition } from './definition.ts';
+import { dependenciesOf } from './dependencies.ts';
+import { existingNodesOf } from './image.ts';
 
 /** Whether a dependency's name is that of an outside host, such as `api.stripe.com`. */
 export function isOutsideHost(name: string): boolean {

@@ -19,16 +19,11 @@ import { realClock } from '../../base/real/clock.ts';
 import { raisePriority } from '../../base/real/priority.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
-import {
-  type ClusterInfo,
-  dependenciesOf,
-  existingNodesOf,
-  type NodeDescriptor,
-  programOf,
-  type SystemDefinition,
-  workersOf,
-} from '../../system/definition.ts';
+import type { ClusterInfo, NodeDescriptor } from '../../system/cluster-info.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, programOf, workersOf } from '../../system/dependencies.ts';
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
+import { existingNodesOf } from '../../system/image.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { type CommandResult, Refused, TestedNode } from '../../system/tested-node.ts';
 import { settleAll } from '../agent/promises.ts';

@@ -1,4 +1,5 @@
-import type { ClusterInfo, NodeDescriptor, SystemDefinition } from '../../system/definition.ts';
+import type { ClusterInfo, NodeDescriptor } from '../../system/cluster-info.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
 import { programEnvironment } from '../../system/program.ts';
 

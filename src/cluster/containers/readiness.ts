@@ -1,8 +1,9 @@
 import { ChaosError } from '../../base/errors.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import { formatList } from '../../checker/verdict.ts';
+import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import type { ClusterInfo, SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
 import type { TestedNode } from '../../system/tested-node.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import type { Pod } from './pod.ts';

@@ -10,15 +10,10 @@ import tar from 'tar-stream';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { stubCertificate } from '../../base/real/stub-certificate.ts';
-import {
-  type ClusterInfo,
-  type ImageSource,
-  imageOf,
-  type NodeDescriptor,
-  type SystemDefinition,
-  upgradeImageOf,
-  workersOf,
-} from '../../system/definition.ts';
+import type { ClusterInfo, NodeDescriptor } from '../../system/cluster-info.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { workersOf } from '../../system/dependencies.ts';
+import { type ImageSource, imageOf, upgradeImageOf } from '../../system/image.ts';
 import { prepareProgram } from '../../system/program.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { settleAll } from '../agent/promises.ts';

@@ -8,7 +8,8 @@
 
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { isComposeProject, programOf } from '../../system/definition.ts';
+import { programOf } from '../../system/dependencies.ts';
+import { isComposeProject } from '../../system/image.ts';
 import { settleAll, succeeds } from '../agent/promises.ts';
 import type { Cluster, ClusterMetadata, ClusterOptions, DetachedNode, PowerFaults } from '../cluster.ts';
 import type { AgentLink } from '../containers/agent-link.ts';

@@ -1,4 +1,5 @@
-import { dependenciesOf, existingNodesOf } from '../../system/definition.ts';
+import { dependenciesOf } from '../../system/dependencies.ts';
+import { existingNodesOf } from '../../system/image.ts';
 import { type DoctorCheck, doctorChecks } from '../containers/doctor-checks.ts';
 import { clusterImages } from './images.ts';
 import { Kubectl } from './kubectl.ts';

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ChaosError } from '../../base/errors.ts';
-import { isKubernetesPods } from '../../system/definition.ts';
+import { isKubernetesPods } from '../../system/image.ts';
 import { connectEngine } from '../docker/engine.ts';
 import { type ImageOptions, podImages } from '../docker/images/images.ts';
 import type { ContainerStatus } from './pod-object.ts';

@@ -5,7 +5,9 @@
 import { present } from '../../base/assert.ts';
 import { ChaosError, didYouMean, UsageError } from '../../base/errors.ts';
 import { addToList } from '../../base/multimap.ts';
-import { isKubernetesPods, type KubernetesPods, type NodeDescriptor, programOf } from '../../system/definition.ts';
+import type { NodeDescriptor } from '../../system/cluster-info.ts';
+import { programOf } from '../../system/dependencies.ts';
+import { isKubernetesPods, type KubernetesPods } from '../../system/image.ts';
 import { settleAll } from '../agent/promises.ts';
 import { type Cluster, type ClusterMetadata, type ClusterOptions, type PodFaults, targetNodes } from '../cluster.ts';
 import { ContainerCluster, type ContainerOptions, type NameOfAddress } from '../containers/container-cluster.ts';

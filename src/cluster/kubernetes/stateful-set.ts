@@ -1,4 +1,5 @@
-import type { ClusterInfo, SystemDefinition } from '../../system/definition.ts';
+import type { ClusterInfo } from '../../system/cluster-info.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
 import { programEnvironment } from '../../system/program.ts';
 import { terminationGraceMs } from '../cluster.ts';
 import { dataDirectory } from '../containers/node-files.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
-import type { WriteDelay } from '../../system/definition.ts';
+import type { WriteDelay } from '../../system/simulated-machine.ts';
 import type { DatabaseFaults, LateWriteCounts } from '../cluster.ts';
 
 const maxDelayMs = 300;

@@ -22,20 +22,14 @@ import type { TransmissionKind } from '../../simulator/world/connection.ts';
 import { sampleDelayNs } from '../../simulator/world/delays.ts';
 import type { VirtualLink } from '../../simulator/world/link.ts';
 import { type HostPorts, type MemoryWorld, memoryWorld } from '../../simulator/world/world.ts';
+import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import {
-  type ClusterInfo,
-  dependenciesOf,
-  isService,
-  isSupervised,
-  programOf,
-  type SimulatedClients,
-  type SimulatedMachine,
-  type SystemDefinition,
-  workersOf,
-} from '../../system/definition.ts';
+import type { SimulatedClients, SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, isSupervised, programOf, workersOf } from '../../system/dependencies.ts';
 import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
+import { isService } from '../../system/service.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import {

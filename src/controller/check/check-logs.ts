@@ -1,6 +1,7 @@
 import { crashPatterns, type NodeLog, searchLogs } from '../../checker/health/log-patterns.ts';
 import type { NodeLogsValue } from '../../history/event-values.ts';
-import { isSupervised, type SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { isSupervised } from '../../system/dependencies.ts';
 
 /**
  * The kinds of log lines that are a legitimate reaction to a disk fault, such as PostgreSQL's

@@ -6,7 +6,7 @@ import { assert, present } from '../../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { NewOperation, RecordOperation } from '../../history/operation.ts';
-import type { NodeDescriptor } from '../../system/definition.ts';
+import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../../workload/workload.ts';
 import { isWriteOperation } from '../monitors/write-monitor.ts';

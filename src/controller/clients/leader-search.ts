@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports/clock.ts';
 import { isLocal } from '../../checker/overview.ts';
-import type { NodeDescriptor } from '../../system/definition.ts';
+import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import { isNodeResponse } from './node-backoff.ts';
 

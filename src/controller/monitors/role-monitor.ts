@@ -5,7 +5,7 @@ import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
-import type { NodeStatus } from '../../system/definition.ts';
+import type { NodeStatus } from '../../system/node-status.ts';
 import type { Run } from '../run-state.ts';
 import { ReactionMonitor } from './reaction-monitor.ts';
 import type { StatusRules } from './status-rules.ts';

@@ -2,7 +2,7 @@
 // containers are searched later, once `store/` has collected them.
 
 import { recordEvent } from '../../history/events.ts';
-import { skippedPreparations } from '../../system/definition.ts';
+import { skippedPreparations } from '../../system/dependencies.ts';
 import { unknownHostWarning } from '../../system/stubs.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';

@@ -8,7 +8,7 @@ import type { ClusterMetadata } from '../../cluster/cluster.ts';
 import { crashedAtStart } from '../../cluster/startup.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { formatNemesis, isInjectable, mayWipeNodes, nemesisSpec } from '../../nemesis/spec.ts';
-import { suggestBackend } from '../../system/definition.ts';
+import { suggestBackend } from '../../system/backends.ts';
 import { interruptedError } from '../harness-failure.ts';
 import { watchRoles, watchSteps } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';

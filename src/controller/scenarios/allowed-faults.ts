@@ -6,7 +6,7 @@ import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
-import { upgradeImageOf } from '../../system/definition.ts';
+import { upgradeImageOf } from '../../system/image.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { fitsPlatform } from '../spec/kubernetes.ts';
 import { damagesFiles } from '../spec/validate-data-faults.ts';

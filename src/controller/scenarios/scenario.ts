@@ -3,7 +3,8 @@
 import type { ValuesOf } from '../../base/options.ts';
 import type { Random } from '../../base/random.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
-import { dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf } from '../../system/dependencies.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import type { derivedOptions, plainOptions } from '../spec/run-options.ts';

@@ -7,7 +7,7 @@ import { optionalFailoverMs } from '../../checker/health/errors.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
-import { dependenciesOf, isWorker, optionalDependenciesOf, survives } from '../../system/definition.ts';
+import { dependenciesOf, isWorker, optionalDependenciesOf, survives } from '../../system/dependencies.ts';
 import { allows } from './allowed-faults.ts';
 import { overlappingFaults } from './random-faults.ts';
 import type { Plan, ScenarioContext, SystemConfig, Turn } from './scenario.ts';

@@ -7,7 +7,9 @@ import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { defaultEvery } from '../../nemesis/schedule.ts';
 import { hasSchedule, type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
-import { dependenciesOf, existingNodesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts';
+import { existingNodesOf } from '../../system/image.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import {

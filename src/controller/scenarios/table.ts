@@ -7,7 +7,9 @@
 // change, measure with `npm run mutants`.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
-import { existingNodesOf, isService, optionalDependenciesOf } from '../../system/definition.ts';
+import { optionalDependenciesOf } from '../../system/dependencies.ts';
+import { existingNodesOf } from '../../system/image.ts';
+import { isService } from '../../system/service.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { allowedActions, allows } from './allowed-faults.ts';
 import {

@@ -3,7 +3,9 @@ import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
 import { createNemesis, fitsClusterSize, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { clusterChangeNames } from '../../system/actions.ts';
-import { dependenciesOf, existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf } from '../../system/dependencies.ts';
+import { existingNodesOf } from '../../system/image.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { workloads } from '../../workload/workloads.ts';
 

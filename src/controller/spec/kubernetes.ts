@@ -1,7 +1,9 @@
 import { UsageError } from '../../base/errors.ts';
 import { deletePod } from '../../nemesis/faults/delete-pod.ts';
 import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
-import { isKubernetesPods, type SystemDefinition, suggestBackend } from '../../system/definition.ts';
+import { suggestBackend } from '../../system/backends.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { isKubernetesPods } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
 
 /**

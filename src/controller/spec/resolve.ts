@@ -10,18 +10,12 @@ import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } fro
 import { timeScaleOf } from '../../base/time-scale.ts';
 import { optionalFailoverMs } from '../../checker/health/errors.ts';
 import { parseNemesis } from '../../nemesis/spec.ts';
+import { canBeSimulated, canRunInDocker, suggestBackend } from '../../system/backends.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import {
-  canBeSimulated,
-  canRunInDocker,
-  type Dependency,
-  dependenciesOf,
-  existingNodesOf,
-  isService,
-  optionalDependenciesOf,
-  type SystemDefinition,
-  suggestBackend,
-} from '../../system/definition.ts';
+import type { Dependency, SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, optionalDependenciesOf } from '../../system/dependencies.ts';
+import { existingNodesOf } from '../../system/image.ts';
+import { isService } from '../../system/service.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';

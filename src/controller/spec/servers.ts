@@ -1,5 +1,6 @@
 import type { NemesisSpec } from '../../nemesis/spec.ts';
-import { dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf } from '../../system/dependencies.ts';
 import type { SystemSpec } from './run-spec.ts';
 
 /**

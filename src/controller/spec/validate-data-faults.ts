@@ -3,7 +3,8 @@
 import { UsageError } from '../../base/errors.ts';
 import { allowsOneTarget } from '../../nemesis/faults/membership.ts';
 import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
-import { existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { existingNodesOf } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
 
 export function damagesFiles({ name, options }: NemesisSpec): boolean {

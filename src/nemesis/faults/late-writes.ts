@@ -1,7 +1,8 @@
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
 import { lateWritesName } from '../../checker/health/faults.ts';
-import { dependenciesOf, type SystemDefinition, survives } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, survives } from '../../system/dependencies.ts';
 import type { NemesisKind } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 

@@ -3,7 +3,7 @@ import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
-import { dependenciesOf } from '../../system/definition.ts';
+import { dependenciesOf } from '../../system/dependencies.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';

@@ -1,4 +1,4 @@
-import { upgradeImageOf } from '../../system/definition.ts';
+import { upgradeImageOf } from '../../system/image.ts';
 import type { NemesisKind } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';

@@ -48,7 +48,7 @@ import { CallerMonitor } from '../../raft-rules/monitors/caller-monitor.ts';
 import { LivenessMonitor } from '../../raft-rules/monitors/liveness-monitor.ts';
 import { type ObservedStep, StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
 import { StateLog } from '../../raft-rules/state-log.ts';
-import type { NodeStatus } from '../../system/definition.ts';
+import type { NodeStatus } from '../../system/node-status.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
 import { ApplicationMonitor } from './application-monitor.ts';
 import { LateRequestMonitor } from './late-request-monitor.ts';

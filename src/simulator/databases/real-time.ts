@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers';
-import type { SimulatedMachine } from '../../system/definition.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { leaveProcess } from '../nodejs/current.ts';
 
 /**

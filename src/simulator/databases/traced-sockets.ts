@@ -1,5 +1,5 @@
 import type { Socket, Sockets } from '../../base/ports/sockets.ts';
-import type { SimulatedMachine } from '../../system/definition.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { createTraceDecoder } from '../tracing/traffic.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
-import type { SimulatedMachine } from '../../system/definition.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { packageOf } from './call-sites.ts';
 import { NotSimulatedError } from './not-simulated.ts';
 import { sourceLocation } from './source-maps.ts';

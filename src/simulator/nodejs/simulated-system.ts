@@ -9,16 +9,11 @@ import type { RequestClient } from '../../base/ports/network.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import {
-  type Dependency,
-  dependenciesOf,
-  programOf,
-  type SimulatedClients,
-  type SimulatedMachine,
-  type SystemDefinition,
-} from '../../system/definition.ts';
+import type { Dependency, SimulatedClients, SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, programOf } from '../../system/dependencies.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
 import { prepareProgram, programEnvironment, programFolder } from '../../system/program.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
 import { runInRealTime } from '../databases/real-time.ts';
 import { isCurrentProcess } from './current.ts';

@@ -8,7 +8,7 @@ import { success } from '../../base/errors.ts';
 import type { Sockets } from '../../base/ports/sockets.ts';
 import { stubCertificate } from '../../base/real/stub-certificate.ts';
 import { createStubProxy } from '../../base/real/stub-proxy.ts';
-import type { SimulatedMachine } from '../../system/definition.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import type { Program } from './program.ts';
 
 /** The port on which a stub really listens if it asks for one of the proxy's ports. */

@@ -6,7 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
 import { lazyStack, parseStack } from '../../base/subprocess/call-stack.ts';
-import type { SimulatedMachine } from '../../system/definition.ts';
+import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import type { TracedWait, TracedWaits } from '../tracing/stall-explainer.ts';
 import type { CallSites } from './call-sites.ts';
 import { isCurrentProcess } from './current.ts';

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
 import { assert } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
-import type { NodeDescriptor } from '../../../system/definition.ts';
+import type { NodeDescriptor } from '../../../system/cluster-info.ts';
 import { tryConnection } from '../../agent/connection.ts';
 import { serialQueue, settleAll, succeeds } from '../../agent/promises.ts';
 import type { AgentCalls, AgentOperation, NodeInspection, NodeLinkFaults, NodeSignal } from '../../agent/protocol.ts';

@@ -13,17 +13,10 @@ import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
-import {
-  type ClusterInfo,
-  dependenciesOf,
-  existingNodesOf,
-  type ImageSetup,
-  type ImageSource,
-  imageOf,
-  programOf,
-  type SystemDefinition,
-  upgradeImageOf,
-} from '../../../system/definition.ts';
+import type { ClusterInfo } from '../../../system/cluster-info.ts';
+import type { SystemDefinition } from '../../../system/definition.ts';
+import { dependenciesOf, programOf } from '../../../system/dependencies.ts';
+import { existingNodesOf, type ImageSetup, type ImageSource, imageOf, upgradeImageOf } from '../../../system/image.ts';
 import { engineMessage, followProgress } from '../engine.ts';
 import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
 import { type BuildContext, contextArchive, contextDigest, listFiles, loadContext } from './build-context.ts';

@@ -11,7 +11,7 @@ import type { Timer } from '../../../base/ports/clock.ts';
 import type { FileSyscalls, FileSystem } from '../../../base/ports/file-system.ts';
 import type { Address } from '../../../base/ports/network.ts';
 import type { Sockets } from '../../../base/ports/sockets.ts';
-import type { SimulatedMachine } from '../../../system/definition.ts';
+import type { SimulatedMachine } from '../../../system/simulated-machine.ts';
 import { type OpenConnection, wrapSocket } from './socket.ts';
 import { type OpenStream, ProgramExit, Wasi } from './wasi.ts';
 import { toErrno } from './wasi-errno.ts';

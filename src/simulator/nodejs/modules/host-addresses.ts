@@ -1,4 +1,4 @@
-import type { ClusterInfo, NodeDescriptor } from '../../../system/definition.ts';
+import type { ClusterInfo, NodeDescriptor } from '../../../system/cluster-info.ts';
 
 /** Wildcard addresses, which make a server listen on all of its machine's addresses. */
 const wildcardAddresses = ['0.0.0.0', '::'];

@@ -3,7 +3,7 @@ import type { Sockets } from '../../../../base/ports/sockets.ts';
 import type { Random } from '../../../../base/random.ts';
 import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
 import { yieldRemedy, yieldTimeoutMs } from '../../../../base/subprocess/watchdog.ts';
-import type { SimulatedMachine } from '../../../../system/definition.ts';
+import type { SimulatedMachine } from '../../../../system/simulated-machine.ts';
 import {
   encodeError,
   encodeMessage,

@@ -1,4 +1,4 @@
-import type { SimulatedMachine } from '../../../../system/definition.ts';
+import type { SimulatedMachine } from '../../../../system/simulated-machine.ts';
 import {
   encodeMessage,
   messageType,

@@ -1,6 +1,6 @@
 import { ChaosError, UsageError } from '../../../../base/errors.ts';
 import { sleep } from '../../../../base/ports/clock.ts';
-import type { SimulatedMachine } from '../../../../system/definition.ts';
+import type { SimulatedMachine } from '../../../../system/simulated-machine.ts';
 import { runInRealTime } from '../../real-time.ts';
 import { traceSockets } from '../../traced-sockets.ts';
 import type { ServerConfig } from '../content.ts';

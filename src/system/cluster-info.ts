@@ -1,0 +1,37 @@
+// What a system's functions are told about the cluster of a run.
+
+/** A node before it starts. */
+export interface NodeDescriptor {
+  readonly name: string;
+  /**
+   * The node's IP address, or a host name in simulations. It may change when a simulated node or a
+   * docker-compose container is restarted. Nodes can also reach each other by name.
+   */
+  readonly host: string;
+  /**
+   * Only for a simulated `program`, whose `host` is a DNS name that follows the node: the node's
+   * current address on the simulated network. It changes with `restart:addresses=new`, and may be
+   * one that another node had before.
+   */
+  readonly address?: string;
+  /**
+   * True in `command`, `environment` and `files` once the node has been wiped (see `removeMember`).
+   * It must then join the running cluster, and not found a new one.
+   */
+  readonly joins?: boolean;
+}
+
+export interface ClusterInfo<Options extends string = string> {
+  /**
+   * An id that is unique to this run. Use it as a cluster name or join token, so that nodes from
+   * different runs cannot join each other.
+   */
+  readonly id: string;
+  readonly nodes: readonly NodeDescriptor[];
+  /** The programs that the nodes depend on, such as a database. */
+  readonly dependencies: readonly NodeDescriptor[];
+  /** The run's seed, for nodes that need random numbers. */
+  readonly seed: number;
+  /** The system-specific options, including defaults. */
+  readonly options: Readonly<Record<Options, string>>;
+}

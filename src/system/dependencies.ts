@@ -1,0 +1,100 @@
+// Queries on the programs of a system other than its nodes: databases, workers and stubs.
+
+import { isTexts } from '../base/value-checks.ts';
+import type { Dependency, SystemDefinition } from './definition.ts';
+import { existingNodesOf } from './image.ts';
+
+/**
+ * Returns a system's dependencies, keyed by name, with an entry for each instance of a worker.
+ * Dependencies given as a plain list of names get empty descriptions.
+ */
+export function dependenciesOf({
+  dependencies = {},
+}: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, Dependency> {
+  if (isTexts(dependencies)) {
+    return new Map(dependencies.map((name) => [name, {}]));
+  }
+  return new Map(Object.entries(dependencies).flatMap(instancesOf));
+}
+
+/** Returns a warning for each dependency that has a `prepare`, but was running already. */
+export function skippedPreparations(system: SystemDefinition, backend: 'docker' | 'sim'): readonly string[] {
+  if (backend === 'sim' || existingNodesOf(system) === null) {
+    return [];
+  }
+  return [...dependenciesOf(system)]
+    .filter(([, { prepare }]) => prepare !== undefined)
+    .map(([name]) => `${name} ran as it was deployed, so its \`migrations\` or \`prepare\` did not run`);
+}
+
+const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
+
+function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {
+  if (!isWorker(dependency)) {
+    return [[name, dependency]];
+  }
+  const { instances = 1, survives = workerFaults, port, ready } = dependency;
+  // Without a port there is nothing to wait for, unless the user says what.
+  const readiness = port === undefined ? { ready: { node: async () => {}, ...ready } } : {};
+  const instance = { ...dependency, ...readiness, survives, instances: 1 };
+  if (instances === 1) {
+    return [[name, instance]];
+  }
+  return Array.from({ length: instances }, (_, index) => [`${name}-${index + 1}`, instance]);
+}
+
+export function isWorker({ program, port, instances }: Dependency): boolean {
+  return instances !== undefined || (program !== undefined && port === undefined);
+}
+
+/** The names of a system's workers and cron jobs. */
+export function workersOf(system: SystemDefinition): readonly string[] {
+  return [...dependenciesOf(system)].filter(([, dependency]) => isWorker(dependency)).map(([name]) => name);
+}
+
+export function optionalDependenciesOf(system: SystemDefinition): readonly string[] {
+  return [...dependenciesOf(system)].filter(([, { optional }]) => optional).map(([name]) => name);
+}
+
+/** Whether the program on this machine is restarted after it has exited with an error. */
+export function isSupervised(system: Pick<SystemDefinition, 'restart' | 'dependencies'>, node: string): boolean {
+  return system.restart !== undefined || dependenciesOf(system).get(node)?.intervalMs !== undefined;
+}
+
+/** Whether a dependency is expected to survive the faults of a nemesis, such as `kill`. */
+export function survives(dependency: Dependency, nemesis: string): boolean {
+  return dependency.survives?.includes(nemesis) === true;
+}
+
+/**
+ * Returns the definition of the program that runs on the machine named `node`. For a regular node,
+ * this is the system's own definition. For a dependency, it is the dependency's description,
+ * converted to a system definition with no clients.
+ */
+export function programOf(system: SystemDefinition, node: string): SystemDefinition & Pick<Dependency, 'intervalMs'> {
+  const dependency = dependenciesOf(system).get(node);
+  if (dependency === undefined) {
+    return system;
+  }
+
+  // A dependency's program shares the nodes' environment, except for their port.
+  const environment: Dependency['environment'] = (...args) => {
+    const { PORT: _, ...shared } = system.environment?.(...args) ?? {};
+    return { ...shared, ...dependency.environment?.(...args) };
+  };
+  // The stub of an outside host is no part of the project, and would only be slowed by the modules
+  // that the nodes' environment preloads.
+  const isStub = node.includes('.');
+  const sharesEnvironment = dependency.program !== undefined && !isStub;
+
+  return {
+    addOns: system.addOns ?? [],
+    optionalCommands: system.optionalCommands ?? [],
+    ...dependency,
+    port: dependency.port ?? system.port,
+    ...(sharesEnvironment && { environment }),
+    ...(isSupervised(system, node) && { restart: 'on-failure' }),
+    name: `${system.name}-${node}`,
+    clients: {},
+  };
+}
