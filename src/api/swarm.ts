@@ -14,6 +14,7 @@ import type { SimulationPool } from '../search/pool.ts';
 import type { SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
+import { observerHooksOf } from '../system/observer.ts';
 import type { Context } from './progress.ts';
 import { repeatRunIn } from './repeat-run.ts';
 import type { ReportedRunRequest } from './reported-run.ts';
@@ -73,7 +74,7 @@ const maxStoredPerKind = 3;
 export async function runSwarm(options: SwarmOptions, context: Context): Promise<SwarmResult> {
   const { request, pool, firstSeed, count, keepGoing } = options;
   const { interrupt, emit } = context;
-  const rareStates = request.system.definition.observer?.rareStates ?? [];
+  const rareStates = observerHooksOf(request.system.definition).rareStates ?? [];
   const tally = new SwarmTally(count, rareStates, request.nemeses);
   const startMs = Date.now();
   const startTimer = setInterval(() => emit({ type: 'swarm-start', elapsedMs: Date.now() - startMs }), 1000);

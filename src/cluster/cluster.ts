@@ -24,9 +24,9 @@ import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { dependenciesOf, survives } from '../system/dependencies.ts';
 import { existingNodesOf } from '../system/image.ts';
+import type { WriteDelay } from '../system/machine-hooks.ts';
 import type { NodeStatus } from '../system/node-status.ts';
 import type { FlippedBit, TriggerStep } from '../system/observer.ts';
-import type { WriteDelay } from '../system/simulated-machine.ts';
 import type { Breakpoints } from './breakpoints.ts';
 import type { Maintenance } from './maintenance.ts';
 

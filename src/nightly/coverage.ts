@@ -9,6 +9,7 @@ import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { hardCases } from '../nemesis/paced/agenda.ts';
 import { nemesisKinds } from '../nemesis/spec.ts';
 import { type Situation, type SituationCount, situationKey } from '../search/swarm/situations.ts';
+import { observerHooksOf } from '../system/observer.ts';
 import type { BatchRecord } from './batch-record.ts';
 import type { CoverageEntry, PastNightly } from './nightly-record.ts';
 import { recentNightlyCount } from './recent-nightlies.ts';
@@ -44,7 +45,7 @@ export function swarmSituations(
   }));
   return [
     ...plannedSituations(example.scenario === undefined ? [example] : scenarios, workloads),
-    ...(context.system.observer?.rareStates ?? []).map((name): Situation => ({ kind: 'rare-state', name })),
+    ...(observerHooksOf(context.system).rareStates ?? []).map((name): Situation => ({ kind: 'rare-state', name })),
   ];
 }
 

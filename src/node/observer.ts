@@ -4,7 +4,7 @@ import { RaftExplainer } from '../raft-rules/explanation/raft-explainer.ts';
 import { TraceMonitor } from '../raft-rules/monitors/trace-monitor.ts';
 import { parseTraceLine } from '../raft-rules/parse-trace.ts';
 import { TraceCollector } from '../raft-rules/trace-summary.ts';
-import type { SystemObserver } from '../system/observer.ts';
+import type { HookedObserver } from '../system/observer.ts';
 import { isKnownToPeers } from './identities.ts';
 import { AvailabilityMonitor } from './monitors/availability-monitor.ts';
 import { withOperationChecks } from './monitors/operation-checks.ts';
@@ -15,7 +15,7 @@ import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
 
 /** Creates the monitors of one simulated cluster, and connects each starting node to them. */
-const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation, onStep, cluster) => {
+const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation, onStep, cluster) => {
   const monitor = new ProtocolMonitor(onViolation);
   const settings = raftSettings(cluster.options);
   const availability = new AvailabilityMonitor(settings, cluster, (violation) => monitor.check(violation));
@@ -42,7 +42,7 @@ const createMonitor: NonNullable<SystemObserver['createMonitor']> = (onViolation
  * Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare
  * states and explains traces.
  */
-export function raftObserver(): SystemObserver {
+export function raftObserver(): HookedObserver {
   return {
     createMonitor,
     rareStates: allRareStates,

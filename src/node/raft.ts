@@ -4,6 +4,7 @@ import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { ImageSource } from '../system/image.ts';
+import { assertHooked } from '../system/machine-hooks.ts';
 import type { NodeStatus } from '../system/node-status.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import { raftActions } from './actions.ts';
@@ -50,6 +51,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     image,
     environment: ({ name }, cluster) => ({ RAFT_CHAOS_SETTINGS: JSON.stringify(nodeSettings(name, cluster, '/data')) }),
     simulate: async (machine) => {
+      assertHooked(machine);
       const observer = machine.nodeObserver as NodeObserver | null;
       const settings = nodeSettings(machine.node, machine.cluster, simulatedDirectory);
       machine.onTerminate(await startNode(settings, { ...machine, observer }));

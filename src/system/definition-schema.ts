@@ -18,8 +18,9 @@ import {
   stringsByName,
 } from '../base/schemas.ts';
 import { recordOf } from '../base/value-checks.ts';
-import type { Dependency, Readiness, SystemDefinition, SystemOption } from './definition.ts';
-import type { SystemObserver } from './observer.ts';
+import type { Readiness, SystemDefinition, SystemOption } from './definition.ts';
+import type { HookedDependency } from './dependencies.ts';
+import type { HookedObserver } from './observer.ts';
 import type { SystemTuning } from './tuning.ts';
 
 const duration = v.message(v.pipe(v.number(), v.finite(), v.gtValue(0)), 'a positive number of milliseconds');
@@ -88,7 +89,7 @@ const readiness = objectOf<Readiness>(
   { expected: '{ node, nodeTimeoutMs, cluster, clusterTimeoutMs }' },
 );
 
-const dependency = objectOf<Dependency>({
+const dependency = objectOf<HookedDependency>({
   ...programFields,
   port: v.optional(port),
   instances: v.optional(positiveInteger),
@@ -121,7 +122,7 @@ function allowsItsDefault(declared: unknown): boolean {
 const actionName = stringMatching(/^[a-z][\w-]*$/i, 'a name of letters, digits and hyphens');
 const actions = dictionary(v.optional(aFunction), 'an object of functions', actionName);
 
-const observer = objectOf<SystemObserver>(
+const observer = objectOf<HookedObserver>(
   {
     createMonitor: v.optional(aFunction),
     rareStates: v.optional(stringArray),
@@ -168,7 +169,6 @@ export const systemSchema = objectOf<SystemDefinition>({
   finalChecks: v.optional(functionsByName),
   actions: v.optional(actions),
   upgradeTo: programFields.image,
-  simulateClients: v.optional(v.never('no value (it is set by the harness)')),
   observer: v.optional(observer),
   tuning: v.optional(tuning),
   guarantees: v.optional(aFunction),

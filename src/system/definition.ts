@@ -7,8 +7,6 @@
 //   repeatedly.
 // - A stub is a dependency that stands in for an outside host, such as api.stripe.com.
 
-import type { Clock } from '../base/ports/clock.ts';
-import type { RequestClient } from '../base/ports/network.ts';
 import type { Actions } from './actions.ts';
 import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
 import type { ImageSource } from './image.ts';
@@ -183,16 +181,6 @@ export interface SystemDefinition<Options extends string = string> {
    * Raft library. Each node gets its own copy of the module, and crashes on an uncaught exception.
    */
   readonly simulate?: (machine: SimulatedMachine) => Promise<unknown>;
-  /**
-   * Sets up the simulated machine that all clients share. Resolves to a version of this definition
-   * whose functions run on that machine, in virtual time. Users do not write this function; the
-   * harness adds it to their definitions.
-   */
-  readonly simulateClients?: (
-    machine: SimulatedMachine,
-    clock: Clock,
-    staysConnected: () => boolean,
-  ) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
   readonly tuning?: SystemTuning;
 
@@ -276,12 +264,6 @@ export interface Dependency
    */
   readonly acknowledgesCommit?: (response: Uint8Array) => boolean;
   /**
-   * Returns the kind of server that simulates this dependency in a run, if there are several, as
-   * for `postgres()`. Throws to refuse the run. The kind is stored with the run, named in its
-   * verdict, and passed to `simulate` as `machine.serverKind`.
-   */
-  readonly chooseServer?: (request: ServerRequest) => string;
-  /**
    * Does work on the real machine before the dependency starts, as `postgres()` does for
    * migrations. Virtual time stands still meanwhile. Resolves to fields that replace the
    * dependency's. It may be called for every start, so it should cache its result.
@@ -299,18 +281,6 @@ export interface PrepareRequest {
    * are names.
    */
   readonly environment: Readonly<Record<string, string>>;
-}
-
-export interface ServerRequest {
-  /** The name of the dependency. */
-  readonly name: string;
-  /** The run's nemeses that name the dependency in their option `nodes`. */
-  readonly faults: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
-  /**
-   * The kind that the original run used, in a replay or while shrinking. No other kind may be
-   * returned then.
-   */
-  readonly recorded?: string | undefined;
 }
 
 /**
@@ -348,22 +318,6 @@ export interface SystemOption {
   readonly default: string;
   /** The allowed values. By default, any string is allowed. */
   readonly values?: readonly string[];
-}
-
-/** The clients of a simulated system. Their code runs in virtual time. */
-export interface SimulatedClients {
-  /** The system's definition, with functions that run on the clients' simulated machine. */
-  readonly system: SystemDefinition;
-  /**
-   * Sends the clients' HTTP requests to the nodes. Null if the nodes use `SimulatedMachine.server`
-   * instead of serving HTTP.
-   */
-  readonly http: RequestClient | null;
-  /**
-   * The clock of the code that is running: that of the clients' machine in a function of `system`,
-   * and otherwise the harness's. Only in events of the former is `Date.now` virtual.
-   */
-  callerClock(): Clock;
 }
 
 /**

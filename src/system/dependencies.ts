@@ -4,13 +4,35 @@ import { isTexts } from '../base/value-checks.ts';
 import type { Dependency, SystemDefinition } from './definition.ts';
 import { existingNodesOf } from './image.ts';
 
+/** A dependency with the internal hook that `postgres()` sets. */
+export interface HookedDependency extends Dependency {
+  /**
+   * Returns the kind of server that simulates this dependency in a run, if there are several, as
+   * for `postgres()`. Throws to refuse the run. The kind is stored with the run, named in its
+   * verdict, and passed to `simulate` as `machine.serverKind`.
+   */
+  readonly chooseServer?: (request: ServerRequest) => string;
+}
+
+export interface ServerRequest {
+  /** The name of the dependency. */
+  readonly name: string;
+  /** The run's nemeses that name the dependency in their option `nodes`. */
+  readonly faults: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
+  /**
+   * The kind that the original run used, in a replay or while shrinking. No other kind may be
+   * returned then.
+   */
+  readonly recorded?: string | undefined;
+}
+
 /**
  * Returns a system's dependencies, keyed by name, with an entry for each instance of a worker.
  * Dependencies given as a plain list of names get empty descriptions.
  */
 export function dependenciesOf({
   dependencies = {},
-}: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, Dependency> {
+}: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, HookedDependency> {
   if (isTexts(dependencies)) {
     return new Map(dependencies.map((name) => [name, {}]));
   }

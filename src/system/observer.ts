@@ -13,6 +13,17 @@ import type { SystemOptions } from './tuning.ts';
  * touches a run's files.
  */
 export interface SystemObserver {
+  /** Reads the nodes' `trace.jsonl` files after a run. */
+  readonly traces?: TraceObserver;
+  /**
+   * Set by `raftTraces`: the nodes' own program writes `/data/trace.jsonl`, in simulations too.
+   * `clock` is the one that it reads for the times.
+   */
+  readonly traceFile?: { readonly clock: 'wall' | 'monotonic' };
+}
+
+/** An observer with the internal hooks through which simulations see inside the built-in node. */
+export interface HookedObserver extends SystemObserver {
   /**
    * Watches the nodes of one simulated cluster. Calls `onViolation` once for each protocol rule
    * that the nodes violate. Calls `onStep` when a node does something that a fault can be timed to,
@@ -36,13 +47,10 @@ export interface SystemObserver {
    * to its disk.
    */
   readonly isKnownToPeers?: (node: string, disks: ReadonlyMap<string, StoredFiles>) => boolean;
-  /** Reads the nodes' `trace.jsonl` files after a run. */
-  readonly traces?: TraceObserver;
-  /**
-   * Set by `raftTraces`: the nodes' own program writes `/data/trace.jsonl`, in simulations too.
-   * `clock` is the one that it reads for the times.
-   */
-  readonly traceFile?: { readonly clock: 'wall' | 'monotonic' };
+}
+
+export function observerHooksOf(system: { readonly observer?: SystemObserver }): HookedObserver {
+  return system.observer ?? {};
 }
 
 /**
@@ -121,7 +129,7 @@ export interface ClusterMonitor {
   onRollback?(node: string): void;
   /**
    * Called with a node's clock and disk when the node starts. The return value is passed to the
-   * node's program as `SimulatedMachine.nodeObserver`.
+   * node's program as `HookedMachine.nodeObserver`.
    */
   onNodeStart(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
-import type { WriteDelay } from '../../system/simulated-machine.ts';
+import type { WriteDelay } from '../../system/machine-hooks.ts';
 import type { DatabaseFaults, LateWriteCounts } from '../cluster.ts';
 
 const maxDelayMs = 300;
@@ -40,7 +40,7 @@ export class LateWrites implements DatabaseFaults {
     this.#faults.clear();
   }
 
-  /** See `SimulatedMachine.nextWriteDelay`. */
+  /** See `HookedMachine.nextWriteDelay`. */
   nextDelay(node: string, points: readonly WriteDelay['before'][]): WriteDelay | null {
     const faults = [...this.#faults.values()].filter(({ nodes }) => nodes.includes(node));
     if (faults.length === 0) {

@@ -24,12 +24,15 @@ import type { VirtualLink } from '../../simulator/world/link.ts';
 import { type HostPorts, type MemoryWorld, memoryWorld } from '../../simulator/world/world.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import type { SimulatedClients, SystemDefinition } from '../../system/definition.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, isSupervised, programOf, workersOf } from '../../system/dependencies.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
+import { observerHooksOf } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
 import { isService } from '../../system/service.ts';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { SimulatedClients } from '../../system/simulated-clients.ts';
+import { hasSimulatedClients } from '../../system/simulated-clients.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import {
@@ -557,7 +560,7 @@ export class SimCluster implements Cluster {
    */
   #createMonitor(): ClusterMonitor | null {
     const { system, watched, systemOptions = {}, linkLatency, syncLatency, readLatency } = this.#options;
-    const createMonitor = system.observer?.createMonitor;
+    const createMonitor = observerHooksOf(system).createMonitor;
     if (!watched || createMonitor === undefined) {
       return null;
     }
@@ -590,14 +593,13 @@ export class SimCluster implements Cluster {
 
   /** Sets up the functions in a user's system definition to run in virtual time. */
   async #startClients(ports: HostPorts): Promise<void> {
-    const { simulateClients } = this.system;
-    if (simulateClients === undefined) {
+    if (!hasSimulatedClients(this.system)) {
       return;
     }
 
     const getPlan = (): ClusterInfo => this.plan;
     const fail = (error: Error): void => this.#fail(toClientError(error, this.#clientLog));
-    const machine: SimulatedMachine = {
+    const machine: HookedMachine = {
       node: clientHost,
       incarnation: 1,
       random: this.#random,
@@ -621,7 +623,7 @@ export class SimCluster implements Cluster {
     };
 
     const staysConnected = createDisconnectPolicy(() => this.#onRequestTimeout());
-    const { system, http, callerClock } = await simulateClients(machine, this.clock, staysConnected);
+    const { system, http, callerClock } = await this.system.simulateClients(machine, this.clock, staysConnected);
     this.system = system;
     this.#callerClock = callerClock;
     if (http !== null) {
@@ -678,7 +680,7 @@ export class SimCluster implements Cluster {
         const isReady = programOf(this.system, name).ready?.node;
         // Skip the readiness check for the built-in Raft node (it has no `simulateClients`),
         // because it is ready once its `simulate` function resolves.
-        if (isReady === undefined || this.#options.system.simulateClients === undefined) {
+        if (isReady === undefined || !hasSimulatedClients(this.#options.system)) {
           return;
         }
         const testedNode = new TestedNode(name, this, timeoutMsOf(name));
@@ -733,7 +735,7 @@ export class SimCluster implements Cluster {
     // new member keeps it.
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
     const isFirstStart = this.#node(name).startCount <= 1;
-    const isNewMember = isFirstStart && this.system.observer?.isKnownToPeers?.(name, disks) === false;
+    const isNewMember = isFirstStart && observerHooksOf(this.system).isKnownToPeers?.(name, disks) === false;
     await this.kill(name);
     if (isNewMember) {
       return await this.restart(name);

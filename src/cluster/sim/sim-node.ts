@@ -15,10 +15,11 @@ import type { ShutdownValue } from '../../history/event-values.ts';
 import type { HostPorts, MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
 import type { Dependency, SystemDefinition } from '../../system/definition.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
+import { observerHooksOf } from '../../system/observer.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
 import { ServerLog } from '../../system/server-log.ts';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import type { NodeCrash, NodeObservation, PendingWork } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
@@ -40,8 +41,8 @@ export interface SimulatedProgram {
   readonly plan: () => ClusterInfo;
   readonly random: Random;
   readonly serverKind?: string | undefined;
-  readonly nextHttpError?: SimulatedMachine['nextHttpError'];
-  readonly nextWriteDelay?: SimulatedMachine['nextWriteDelay'];
+  readonly nextHttpError?: HookedMachine['nextHttpError'];
+  readonly nextWriteDelay?: HookedMachine['nextWriteDelay'];
   /** The simulation's clock, which outlives the program's processes. */
   readonly clock: Clock;
   /** Whether a supervisor restarts the program when it fails. */
@@ -60,7 +61,7 @@ export interface Observers {
   readonly onRareState: ((state: string) => void) | null;
   readonly onStep?: ((kind: 'start' | 'sync') => void) | undefined;
   readonly warn: (gap: string) => void;
-  readonly recordDump?: SimulatedMachine['recordDump'];
+  readonly recordDump?: HookedMachine['recordDump'];
   readonly onCrash: (crash: NodeCrash) => void;
   readonly onShutdown: (shutdown: ShutdownValue) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
@@ -188,7 +189,7 @@ export class SimNode {
   }
 
   get corruptionObserver(): CorruptionObserver | undefined {
-    return this.#program.system.observer?.corruption;
+    return observerHooksOf(this.#program.system).corruption;
   }
 
   /**
@@ -234,7 +235,7 @@ export class SimNode {
   }
 
   /** Creates the view of this machine for the process that is starting. */
-  #createMachine({ requestServer, requestClient, ...ports }: HostPorts): SimulatedMachine {
+  #createMachine({ requestServer, requestClient, ...ports }: HostPorts): HookedMachine {
     const { traceTime, monitor, onRareState } = this.#observers;
     const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
     const incarnation = this.startCount;

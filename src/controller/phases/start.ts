@@ -9,6 +9,7 @@ import { crashedAtStart } from '../../cluster/startup.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { formatNemesis, isInjectable, mayWipeNodes, nemesisSpec } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
+import { observerHooksOf } from '../../system/observer.ts';
 import { interruptedError } from '../harness-failure.ts';
 import { watchRoles, watchSteps } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';
@@ -100,7 +101,7 @@ export function startMonitors(run: Run): void {
     cluster.backend === 'sim' && observer?.traces !== undefined && observer.traceFile === undefined;
   if (status !== undefined && !areRolesTraced) {
     // A system's own monitor checks Raft's invariants better than polls can.
-    const rules = observer?.createMonitor === undefined ? createStatusRules(run) : null;
+    const rules = observerHooksOf(cluster.system).createMonitor === undefined ? createStatusRules(run) : null;
     run.onClose(watchRoles(run, rules));
   } else {
     run.onClose(watchSteps(cluster, run.record));

@@ -7,6 +7,7 @@ import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { upgradeImageOf } from '../../system/image.ts';
+import { observerHooksOf } from '../../system/observer.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { fitsPlatform } from '../spec/kubernetes.ts';
 import { damagesFiles } from '../spec/validate-data-faults.ts';
@@ -104,7 +105,7 @@ export function portableFaults({ system, options }: SystemConfig): readonly Neme
  * `disk` then requires `observer.corruption`, because many programs store nothing on disk.
  */
 function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
-  const { observer, tuning } = system;
+  const { tuning } = system;
   const unsafe = tuning?.unsafeFaults?.(options) ?? [];
   const supported = nemesisKinds
     .filter(({ missingField }) => !missingField?.(system, options))
@@ -116,7 +117,7 @@ function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpe
   return supported
     .filter((name) => name !== lateWrites.name)
     .filter((name) => name !== httpErrors.name || stubsOf(system).length > 0)
-    .filter((name) => name !== 'disk' || observer?.corruption !== undefined)
+    .filter((name) => name !== 'disk' || observerHooksOf(system).corruption !== undefined)
     .map((name) => nemesisSpec(name));
 }
 

@@ -15,6 +15,7 @@ import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { Dependency, SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, optionalDependenciesOf } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
+import { observerHooksOf } from '../../system/observer.ts';
 import { isService } from '../../system/service.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import { append, rwRegister } from '../../workload/catalog/transactions.ts';
@@ -109,7 +110,7 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     seed,
     bug: bug?.name ?? null,
     latencyUs: backend === 'sim' ? { ...defaultLatencyUs, ...plan?.latencyUs, ...request.latencyUs } : null,
-    watched: backend === 'sim' && system.observer?.createMonitor !== undefined,
+    watched: backend === 'sim' && observerHooksOf(system).createMonitor !== undefined,
     script: null,
   };
   validateSpec(spec, definitionsOf(request));

@@ -15,6 +15,7 @@ import { simulateRun } from '../../controller/simulation.ts';
 import { type Definitions, systemOf } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { Operation } from '../../history/operation.ts';
+import { observerHooksOf } from '../../system/observer.ts';
 import { type SituationCount, situationsOf } from './situations.ts';
 
 export interface SwarmTask {
@@ -77,7 +78,7 @@ export default async function executeSwarmTask(
   const { ok, fail, info } = results.stats;
   const serviceWarnings = [overloadWarning, abruptExitWarning].filter((warning) => results.warnings?.includes(warning));
   const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
-  const rareStates = (systemOf(options, definitions).observer?.rareStates ?? []).filter((name) =>
+  const rareStates = (observerHooksOf(systemOf(options, definitions)).rareStates ?? []).filter((name) =>
     run.reachedStates.includes(name),
   );
   return {

@@ -7,6 +7,8 @@ import { getOrCreate } from '../../base/multimap.ts';
 import { findProblems, nonEmptyString, objectOf, stringsByName } from '../../base/schemas.ts';
 import { isText } from '../../base/value-checks.ts';
 import type { Dependency, PrepareRequest } from '../../system/definition.ts';
+import type { HookedDependency } from '../../system/dependencies.ts';
+import { assertHooked } from '../../system/machine-hooks.ts';
 import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
 import type { Migration, MigrationCommand } from './postgres/content.ts';
 import {
@@ -156,7 +158,7 @@ function imageOf(kind: string, { image = defaultImage }: PostgresOptions): strin
 function createServer(
   options: PostgresOptions,
   migrations: readonly Migration[],
-): Required<Pick<Dependency, 'port' | 'files' | 'simulate'>> & Dependency {
+): Required<Pick<Dependency, 'port' | 'files' | 'simulate'>> & HookedDependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', image } = options;
   const impliedServer = image === undefined ? undefined : 'container';
   const { server = impliedServer } = options;
@@ -184,6 +186,7 @@ function createServer(
     chooseServer: (request) => choosePostgresServer(request, { pinned: server, isDurable }),
     survives: ['pause', 'restart', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
+      assertHooked(machine);
       const digests = migrations[0]?.digests;
       if (digests !== undefined) {
         machine.recordDump?.(digests);

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import { leaveProcess } from '../nodejs/current.ts';
 
 /**
@@ -8,7 +8,7 @@ import { leaveProcess } from '../nodejs/current.ts';
  * meanwhile is not attributed to that process.
  */
 export function runInRealTime<Value>(
-  { clock, eventLoop }: Pick<SimulatedMachine, 'clock' | 'eventLoop'>,
+  { clock, eventLoop }: Pick<HookedMachine, 'clock' | 'eventLoop'>,
   work: () => Promise<Value>,
 ): Promise<Value> {
   return clock.promise((resolve, reject) => {

@@ -1,4 +1,5 @@
 import type { Dependency } from '../../system/definition.ts';
+import { assertHooked } from '../../system/machine-hooks.ts';
 import { traceFileSystem } from '../tracing/traced-files.ts';
 import { RedisProcess } from './redis/process.ts';
 import { traceSockets } from './traced-sockets.ts';
@@ -27,6 +28,7 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
     image: { packages: ['redis-server'] },
     command: () => command,
     simulate: async (machine) => {
+      assertHooked(machine);
       // Create the directory for the append-only files in advance, so that it survives a power
       // loss. Redis would create it without syncing the parent directory, relying on the file
       // system to persist it when the first file inside is synced.

@@ -1,4 +1,4 @@
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import { parseNodeOptions } from './node-options.ts';
 
 /**
@@ -12,7 +12,7 @@ const startupVariables =
  * Reports each of a program's environment variables that a simulation cannot honour as an obstacle.
  */
 export function validateEnvironment(
-  { node, obstacles }: SimulatedMachine,
+  { node, obstacles }: HookedMachine,
   environment: Readonly<Record<string, string>>,
 ): void {
   for (const [name, value] of Object.entries(environment)) {
@@ -32,7 +32,7 @@ export function validateEnvironment(
  * the program's package, which Docker has at /app. A file in either place is an obstacle, because
  * modules are loaded from the real package and would not see it.
  */
-export function provideFiles(machine: SimulatedMachine, files: Readonly<Record<string, string>>, folder: string): void {
+export function provideFiles(machine: HookedMachine, files: Readonly<Record<string, string>>, folder: string): void {
   for (const [path, text] of Object.entries(files)) {
     if ([folder, '/app'].some((root) => path.startsWith(`${root}/`))) {
       machine.obstacles.add(machine.node, {

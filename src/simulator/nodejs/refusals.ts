@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import { packageOf } from './call-sites.ts';
 import { NotSimulatedError } from './not-simulated.ts';
 import { sourceLocation } from './source-maps.ts';
@@ -13,8 +13,7 @@ const maxOutputChars = 4000;
 const maxExitDelayNs = 5e6;
 
 interface RefusedProcess {
-  readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'log'> &
-    Partial<Pick<SimulatedMachine, 'warn' | 'obstacles'>>;
+  readonly machine: Pick<HookedMachine, 'node' | 'clock' | 'log'> & Partial<Pick<HookedMachine, 'warn' | 'obstacles'>>;
   readonly isServing: boolean;
   readonly isDead: boolean;
   terminate(reason: Error): void;

@@ -10,7 +10,7 @@ import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import { parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { BuiltinChanges } from './builtin-changes.ts';
 import { CallSites } from './call-sites.ts';
@@ -60,8 +60,8 @@ const realSetImmediate = globalThis.setImmediate;
 
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine
-  extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
-    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
+  extends Pick<HookedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
+    Partial<Pick<HookedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 

@@ -9,10 +9,13 @@ import type { RequestClient } from '../../base/ports/network.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import type { Dependency, SimulatedClients, SystemDefinition } from '../../system/definition.ts';
+import type { Dependency, SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, programOf } from '../../system/dependencies.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
+import { assertHooked } from '../../system/machine-hooks.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
 import { prepareProgram, programEnvironment, programFolder } from '../../system/program.ts';
+import type { SimulatedClients, SimulatedSystem } from '../../system/simulated-clients.ts';
 import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
 import { runInRealTime } from '../databases/real-time.ts';
@@ -39,7 +42,7 @@ export interface SystemModule {
  * and calls the functions in the copy. If `module` is null, all machines share the functions in
  * `definition`.
  */
-export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
+export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SimulatedSystem {
   return {
     ...definition,
     simulate: (machine) => start(definition, module, machine),
@@ -62,6 +65,7 @@ function dependencyStarter(
     return (machine) => start(system, module, machine);
   }
   return async (machine) => {
+    assertHooked(machine);
     const prepared = await runInRealTime(machine, () => prepareProgram(definition, name, machine.cluster));
     // No module is passed, because a fresh copy of it would lack what `prepare` has returned.
     return start(prepared, null, machine);
@@ -78,6 +82,7 @@ function mapDependencies(
 }
 
 function start(system: SystemDefinition, module: SystemModule | null, machine: SimulatedMachine): Promise<void> {
+  assertHooked(machine);
   const { program } = system;
   return program === undefined ? startFunction(system, module, machine) : startProgram(system, program, machine);
 }
@@ -89,11 +94,7 @@ const portlessStartMs = 500;
  * Starts a system's program on a simulated machine. Resolves once the program is listening on the
  * system's port, and rejects if that takes too long.
  */
-async function startProgram(
-  system: ReturnType<typeof programOf>,
-  file: string,
-  machine: SimulatedMachine,
-): Promise<void> {
+async function startProgram(system: ReturnType<typeof programOf>, file: string, machine: HookedMachine): Promise<void> {
   const { node: name, cluster, incarnation } = machine;
   const joins = cluster.nodes.some((each) => each.name === name && each.joins);
   const node = { name, host: name, ...(joins && { joins }) };
@@ -136,7 +137,7 @@ async function startProgram(
 }
 
 /** A program that handles `SIGTERM` is responsible for exiting. Any other ends immediately. */
-function forwardSigterm(machine: SimulatedMachine, program: Program): void {
+function forwardSigterm(machine: HookedMachine, program: Program): void {
   machine.onTerminate(() =>
     machine.clock.promise((resolve) => {
       const isHandled = program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM);
@@ -154,7 +155,7 @@ function forwardSigterm(machine: SimulatedMachine, program: Program): void {
 async function startFunction(
   definition: SystemDefinition,
   module: SystemModule | null,
-  machine: SimulatedMachine,
+  machine: HookedMachine,
 ): Promise<void> {
   // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the
   // trace. The system's trace reader understands only the records that its `simulate` function
@@ -168,7 +169,7 @@ async function startFunction(
 }
 
 /** Loads a system's module inside a simulated machine. */
-async function loadSystemModule(machine: SimulatedMachine, definition: SystemDefinition, module: SystemModule | null) {
+async function loadSystemModule(machine: HookedMachine, definition: SystemDefinition, module: SystemModule | null) {
   // Without a module no file is run, but the process still needs a path to derive its folder from.
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const providedModules = module?.harnessModules;
@@ -188,7 +189,7 @@ async function loadSystemModule(machine: SimulatedMachine, definition: SystemDef
 async function startClients(
   definition: SystemDefinition,
   module: SystemModule | null,
-  machine: SimulatedMachine,
+  machine: HookedMachine,
   clock: Clock,
   staysConnected: () => boolean,
 ): Promise<SimulatedClients> {

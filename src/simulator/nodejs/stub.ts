@@ -8,7 +8,7 @@ import { success } from '../../base/errors.ts';
 import type { Sockets } from '../../base/ports/sockets.ts';
 import { stubCertificate } from '../../base/real/stub-certificate.ts';
 import { createStubProxy } from '../../base/real/stub-proxy.ts';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { Program } from './program.ts';
 
 /** The port on which a stub really listens if it asks for one of the proxy's ports. */
@@ -18,7 +18,7 @@ const movedPort = 10_080;
  * Returns the machine on which to run a stub that listens on `port`, and a function that starts the
  * proxy in its process once it does.
  */
-export function prepareStub(machine: SimulatedMachine, port: number) {
+export function prepareStub(machine: HookedMachine, port: number) {
   const stubPort = port === 80 || port === 443 ? movedPort : port;
 
   // The stub believes that it has got the port it asked for. Only the proxy really gets 80 and 443.
@@ -54,5 +54,5 @@ export function prepareStub(machine: SimulatedMachine, port: number) {
     isProxy = false;
   };
 
-  return { machine: Object.create(machine, { sockets: { value: sockets } }) as SimulatedMachine, startProxy };
+  return { machine: Object.create(machine, { sockets: { value: sockets } }) as HookedMachine, startProxy };
 }

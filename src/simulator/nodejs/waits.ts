@@ -6,7 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
 import { lazyStack, parseStack } from '../../base/subprocess/call-stack.ts';
-import type { SimulatedMachine } from '../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { TracedWait, TracedWaits } from '../tracing/stall-explainer.ts';
 import type { CallSites } from './call-sites.ts';
 import { isCurrentProcess } from './current.ts';
@@ -18,7 +18,7 @@ const maxExamined = 200;
 
 interface TracedProcess extends Borrower {
   readonly name: string;
-  readonly machine: Pick<SimulatedMachine, 'eventLoop'>;
+  readonly machine: Pick<HookedMachine, 'eventLoop'>;
 }
 
 interface Handler {
@@ -42,7 +42,7 @@ export class Waits {
   #handlers: Handler[] = [];
   readonly #callSites: CallSites;
 
-  constructor(process: TracedProcess, callSites: CallSites, trace: NonNullable<SimulatedMachine['trace']>) {
+  constructor(process: TracedProcess, callSites: CallSites, trace: NonNullable<HookedMachine['trace']>) {
     this.#callSites = callSites;
     this.loans = new PoolLoans(process, () => trace.nowNs());
 

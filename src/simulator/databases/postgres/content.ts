@@ -1,6 +1,6 @@
 import { UsageError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports/clock.ts';
-import type { DumpDigests } from '../../../system/simulated-machine.ts';
+import type { DumpDigests } from '../../../system/machine-hooks.ts';
 
 /** A new server's initial contents. */
 export interface InitialContent {

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { ChaosError, UsageError } from '../../../base/errors.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { findDockerEngine } from '../../../base/real/docker-address.ts';
-import type { ServerRequest } from '../../../system/definition.ts';
+import type { ServerRequest } from '../../../system/dependencies.ts';
 import { findPrograms } from './installed/programs.ts';
 
 /** The kinds of server that simulations can use, in order of preference. */

@@ -11,7 +11,7 @@ import type { Timer } from '../../../base/ports/clock.ts';
 import type { FileSyscalls, FileSystem } from '../../../base/ports/file-system.ts';
 import type { Address } from '../../../base/ports/network.ts';
 import type { Sockets } from '../../../base/ports/sockets.ts';
-import type { SimulatedMachine } from '../../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../../system/machine-hooks.ts';
 import { type OpenConnection, wrapSocket } from './socket.ts';
 import { type OpenStream, ProgramExit, Wasi } from './wasi.ts';
 import { toErrno } from './wasi-errno.ts';
@@ -80,7 +80,7 @@ const longjmpError = new Error('Lua longjmp');
 
 /** The real Redis, running as a process on a simulated machine. */
 export class RedisProcess {
-  readonly #machine: SimulatedMachine;
+  readonly #machine: HookedMachine;
   readonly #sockets: Sockets;
   readonly #files: FileSystem;
   readonly #wasi: Wasi;
@@ -99,7 +99,7 @@ export class RedisProcess {
   /** Called when Redis exits after being asked to shut down. */
   #onShutdown: (() => void) | null = null;
 
-  constructor(machine: SimulatedMachine, sockets: Sockets, files: FileSystem) {
+  constructor(machine: HookedMachine, sockets: Sockets, files: FileSystem) {
     this.#machine = machine;
     this.#sockets = sockets;
     this.#files = files;
@@ -391,7 +391,7 @@ interface RecordedCall {
  * Records calls in `calls` instead of performing them. Each call returns the result it would have
  * on success.
  */
-function recordCalls(calls: RecordedCall[]): SimulatedMachine['files']['callSync'] {
+function recordCalls(calls: RecordedCall[]): HookedMachine['files']['callSync'] {
   return (name, ...args) => {
     if (name === 'read' || name === 'status') {
       throw new ChaosError('ENOSYS', 'a Redis child process cannot read');

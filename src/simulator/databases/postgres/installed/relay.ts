@@ -3,7 +3,7 @@ import type { Sockets } from '../../../../base/ports/sockets.ts';
 import type { Random } from '../../../../base/random.ts';
 import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
 import { yieldRemedy, yieldTimeoutMs } from '../../../../base/subprocess/watchdog.ts';
-import type { SimulatedMachine } from '../../../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../../../system/machine-hooks.ts';
 import {
   encodeError,
   encodeMessage,
@@ -42,7 +42,7 @@ const maxPollMs = 100;
 
 export interface RelayDeps {
   readonly instance: PostgresInstance;
-  readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'eventLoop' | 'log' | 'nextWriteDelay'>;
+  readonly machine: Pick<HookedMachine, 'node' | 'clock' | 'eventLoop' | 'log' | 'nextWriteDelay'>;
   readonly sockets: Sockets;
   readonly random: Random;
   readonly port: number;

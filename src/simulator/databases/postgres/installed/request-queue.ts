@@ -1,4 +1,4 @@
-import type { SimulatedMachine } from '../../../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../../../system/machine-hooks.ts';
 import {
   encodeMessage,
   messageType,
@@ -17,7 +17,7 @@ type Request = readonly PostgresMessage[];
  * The client gets the same response as without the delay.
  */
 export class RequestQueue {
-  readonly #machine: Pick<SimulatedMachine, 'clock' | 'nextWriteDelay'>;
+  readonly #machine: Pick<HookedMachine, 'clock' | 'nextWriteDelay'>;
   readonly #onReady: () => void;
   readonly #requests: Request[] = [];
   /** Whether each prepared statement writes, keyed by its name. */
@@ -28,7 +28,7 @@ export class RequestQueue {
   #earlyReplies: { readonly replies: PostgresMessage[]; readonly isSimpleQuery: boolean } | null = null;
 
   /** `onReady` is called when a late write may continue. */
-  constructor(machine: Pick<SimulatedMachine, 'clock' | 'nextWriteDelay'>, onReady: () => void) {
+  constructor(machine: Pick<HookedMachine, 'clock' | 'nextWriteDelay'>, onReady: () => void) {
     this.#machine = machine;
     this.#onReady = onReady;
   }

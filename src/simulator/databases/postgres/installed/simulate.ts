@@ -1,6 +1,6 @@
 import { ChaosError, UsageError } from '../../../../base/errors.ts';
 import { sleep } from '../../../../base/ports/clock.ts';
-import type { SimulatedMachine } from '../../../../system/simulated-machine.ts';
+import type { HookedMachine } from '../../../../system/machine-hooks.ts';
 import { runInRealTime } from '../../real-time.ts';
 import { traceSockets } from '../../traced-sockets.ts';
 import type { ServerConfig } from '../content.ts';
@@ -17,7 +17,7 @@ const shutdownMs = 50;
  * crash in which it has lost no commit.
  */
 export async function simulatePostgres(
-  machine: SimulatedMachine,
+  machine: HookedMachine,
   { port, settings, isDurable, content }: ServerConfig,
   image: string | null,
 ): Promise<void> {

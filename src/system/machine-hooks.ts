@@ -1,0 +1,91 @@
+// The internal side of a simulated machine. The Node.js runtime, the databases and the built-in
+// node use these hooks. A user's `simulate` function sees only `SimulatedMachine`.
+
+import { assert } from '../base/assert.ts';
+import type { EventLoop } from '../base/ports/event-loop.ts';
+import type { CrashOrigin } from '../checker/health/crashes.ts';
+import type { Obstacles } from './obstacles.ts';
+import type { ServerLog } from './server-log.ts';
+import type { SimulatedMachine, TraceWriter } from './simulated-machine.ts';
+
+export interface HookedMachine extends SimulatedMachine {
+  /** The result of the dependency's `chooseServer` for this run. */
+  readonly serverKind?: string | undefined;
+  /**
+   * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each
+   * simulated event, such as a timer firing, runs in a separate turn of the real event loop. The
+   * promise callbacks that it triggers therefore finish before the next event.
+   */
+  readonly eventLoop: EventLoop;
+  /**
+   * Records that the node has reached a named, rarely seen state. A swarm (many random simulations)
+   * counts the runs that reach each. Null if this run is not part of a swarm.
+   */
+  readonly onRareState: ((state: string) => void) | null;
+  /**
+   * Adds a message to the run's warnings. Call it when a limitation of the simulation kept the run
+   * from testing something, such as overlapping transactions.
+   */
+  readonly warn: (message: string) => void;
+  /** Stores the hashes of a database's initial data with the run. */
+  readonly recordDump?: ((digests: DumpDigests) => void) | undefined;
+  readonly obstacles: Obstacles;
+  readonly serverLog?: ServerLog;
+  /** Reports an HTTP request from the host `peer`, such as `GET /a`, to detect a hang. */
+  readonly watchRequest?: (peer: string, text: string, isPending: () => boolean) => void;
+  /**
+   * Returns a value that outlasts the node's restarts, such as a handle to something on the real
+   * machine. The node's first call creates it with `create`, and `dispose` is called when the run
+   * ends.
+   */
+  readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
+  readonly trace: HookedTraceWriter | null;
+  /**
+   * The object through which the node's program reports to the system's observer. It is the value
+   * that `ClusterMonitor.onNodeStart` returned for this node, or null if no observer is watching
+   * the cluster.
+   */
+  readonly nodeObserver: unknown;
+  /**
+   * Returns the delay that the nemesis `late-writes` gives a write, or null if there is none. A
+   * database that lists this nemesis in `survives` calls it for each write, with the points at
+   * which that can wait.
+   */
+  readonly nextWriteDelay?: ((points: readonly WriteDelay['before'][]) => WriteDelay | null) | undefined;
+  /**
+   * Only for a stub: returns the status with which the nemesis `http-errors` fails a request at
+   * this point, or null.
+   */
+  readonly nextHttpError?: ((when: 'before' | 'after') => number | null) | undefined;
+}
+
+interface HookedTraceWriter extends TraceWriter {
+  /**
+   * Like the machine's `log` and `exit`, but also tell the report which line of the user's code
+   * is responsible, such as `src/db.ts:12`.
+   */
+  readonly log?: (line: string, source: string | undefined) => void;
+  readonly exit?: (error: Error, origin: CrashOrigin | undefined) => void;
+  /** Sets a function that appends the last lines, if the process lives until the run ends. */
+  readonly onRunEnd?: (listener: () => void) => void;
+}
+
+/**
+ * The hashes of the data that a command has produced outside the simulation, and of the project's
+ * files at that time. The same files need not give the same data.
+ */
+export interface DumpDigests {
+  readonly project: string;
+  readonly data: string;
+}
+
+/** How long a SQL write waits, and whether it does so before it runs or before it commits. */
+export interface WriteDelay {
+  readonly before: 'run' | 'commit';
+  readonly delayMs: number;
+}
+
+/** Narrows the argument of `simulate`. Every machine that the simulator creates has the hooks. */
+export function assertHooked(machine: SimulatedMachine): asserts machine is HookedMachine {
+  assert('runScoped' in machine, 'the machine was not created by the simulator');
+}
