@@ -18,16 +18,15 @@ import type {
   PowerCutFiles,
 } from '../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
-import type { RuleViolation } from '../checker/protocol.ts';
-import type { ExitCause, MachineLoadValue, NodeConnection, ShutdownValue } from '../history/event-values.ts';
+import type { ExitCause, MachineLoadValue, NodeConnection } from '../history/event-values.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { dependenciesOf, survives } from '../system/dependencies.ts';
 import { existingNodesOf } from '../system/image.ts';
 import type { WriteDelay } from '../system/machine-hooks.ts';
-import type { NodeStatus } from '../system/node-status.ts';
-import type { FlippedBit, TriggerStep } from '../system/observer.ts';
+import type { FlippedBit } from '../system/observer.ts';
 import type { Breakpoints } from './breakpoints.ts';
+import type { Inspector } from './inspector.ts';
 import type { Maintenance } from './maintenance.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
@@ -444,32 +443,11 @@ export interface Cluster {
   readonly breakpoints: Breakpoints | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
+  /** Looks inside the nodes. Null outside simulations. */
+  readonly inspector: Inspector | null;
 
   /** Calls the listener once for each node exit that is not explained by a fault. */
   onCrash(listener: (crash: NodeCrash) => void): void;
-  /** Calls the listener when a simulated program with an HTTP server has exited after SIGTERM. */
-  onShutdown?(listener: (shutdown: ShutdownValue) => void): void;
-  /**
-   * Calls the listener once for each protocol rule that the nodes violate. Null if node state
-   * cannot be observed.
-   */
-  readonly onRuleViolation: ((listener: (violation: RuleViolation) => void) => void) | null;
-  /**
-   * Returns the current leader by inspecting node state, without sending a request. Null if node
-   * state cannot be observed, in which case `findLeader` queries the nodes.
-   */
-  readonly inspectLeader: (() => string | null) | null;
-  /** Likewise for the status of a node, which is null unless the node is running. */
-  readonly inspectStatus: ((node: string) => NodeStatus | null) | null;
-
-  /**
-   * Calls the listener whenever a node takes an important step, such as becoming a candidate or
-   * taking a snapshot. Returns a function that removes the listener.
-   *
-   * The property is null outside simulations. Without `inspectLeader`, only starts and syncs are
-   * reported. Callers can then still infer some steps from the statuses that the nodes report.
-   */
-  readonly onStep: ((listener: (step: TriggerStep) => void) => () => void) | null;
 
   /**
    * Returns the connections that the nodes opened recently, including those to machines outside the
@@ -498,19 +476,6 @@ export interface Cluster {
    */
   unreachableNodes?(): Promise<readonly string[]>;
 
-  /**
-   * Returns everything that a node has printed. Absent if the output is only available through
-   * `collect`.
-   */
-  output?(node: string): string;
-  /** Returns a node's trace. Absent if it is only available through `collect`. */
-  trace?(node: string): string;
-  /** Makes the programs add to their traces what they still wait for. Only in simulations. */
-  endTraces?(): void;
-  /** A service's unanswered requests and running cron jobs. Only in simulations. */
-  pendingWork?(): readonly PendingWork[];
-  /** Describes a half-open connection that may block a node. Only in simulations. */
-  findHalfOpenConnection?(node: string): string | undefined;
   /** A number that rises whenever a node's process starts, for whatever reason. */
   startCount(node: string): number;
 
@@ -542,14 +507,4 @@ export interface Cluster {
 export function keyPrefixOf(cluster: Cluster): string {
   const hasOldData = cluster.backend === 'docker' && existingNodesOf(cluster.system) !== null;
   return hasOldData ? `${cluster.plan.id.slice(0, 8)}-` : '';
-}
-
-/** A request that a node is handling, or one execution of a cron job. */
-export interface PendingWork {
-  readonly node: string;
-  /** Such as `POST /orders`. Undefined for a cron job. */
-  readonly request?: string;
-  /** The time of its start, on the cluster's clock. */
-  readonly startNs: number;
-  isPending(): boolean;
 }

@@ -96,8 +96,8 @@ export function awaitResponse<T>({ backend, clock }: Cluster, timeoutMs: number,
  * recently elected one wins.
  */
 export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<string | null> {
-  if (cluster.inspectLeader !== null) {
-    return cluster.inspectLeader();
+  if (cluster.inspector?.leader) {
+    return cluster.inspector.leader();
   }
   const status = await leaderStatus(cluster, timeoutMs);
   return status?.node ?? null;

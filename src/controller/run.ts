@@ -37,7 +37,7 @@ export async function executeRun(context: RunContext): Promise<void> {
       const recoveredNodes = await recover(run);
       const isComplete = await readFinalState(run, recoveredNodes);
       // An incomplete run has failed already, and a restart would end what hangs.
-      const work = isComplete ? (run.cluster.pendingWork?.() ?? []) : [];
+      const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
       const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));
       if (isComplete && hasEnded) {
         await restartAndReadAgain(run);

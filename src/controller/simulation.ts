@@ -9,7 +9,8 @@ import type { DelayDistribution } from '../base/ports/conditions.ts';
 import { seekableRandom } from '../base/random.ts';
 import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { Results } from '../checker/verdict.ts';
-import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';
+import type { SimOptions } from '../cluster/sim/options.ts';
+import { SimCluster } from '../cluster/sim/sim-cluster.ts';
 import type { Operation } from '../history/operation.ts';
 import { HistoryWriter } from '../history/writer.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
@@ -159,9 +160,9 @@ async function simulate(
       historySha256: hash.digest('hex'),
       virtualNs: clock.nowNs(),
       eventCount: clock.eventCount(),
-      reachedStates: cluster.reachedStates(),
+      reachedStates: cluster.inspector.reachedStates(),
     };
-    return { output, unredacted: history?.operations ?? [], serverErrors: cluster.serverErrors(originNs) };
+    return { output, unredacted: history?.operations ?? [], serverErrors: cluster.inspector.serverErrors(originNs) };
   } finally {
     // If the run failed, operations may still complete while the nodes shut down. Do not record
     // them.

@@ -197,7 +197,7 @@ export class DenseScheduler implements RunningNemesis {
     const { name, nemesis, schedule, activeFaults } = source;
     const typical = this.#random.pick(nemesis.impact === 'planned-change' ? changeDurations : faultDurations);
     const durationMs = Math.min(schedule.forMs, this.#toMs(typical * (0.5 + this.#random.fraction())));
-    const leader = this.#ports.cluster.inspectLeader?.();
+    const leader = this.#ports.cluster.inspector?.leader?.();
 
     source.faultCount++;
     activeFaults.add(chosen.fault);

@@ -2,6 +2,7 @@
 // reads those records back for the verdict, and `plan.ts` for a replay.
 
 import { servingNodes } from '../cluster/cluster.ts';
+import { isMonitored } from '../cluster/inspector.ts';
 import { findLeader } from '../cluster/status.ts';
 import type { ChosenFault, FaultTarget } from './nemesis.ts';
 import type { FaultDeps } from './ports.ts';
@@ -18,7 +19,7 @@ interface LeaderInfo {
 export const leaderTimeoutMs = 300;
 
 export async function queryLeader({ cluster }: Pick<FaultDeps, 'cluster'>): Promise<LeaderInfo> {
-  const canQuery = cluster.inspectLeader !== null || cluster.system.status !== undefined;
+  const canQuery = isMonitored(cluster) || cluster.system.status !== undefined;
   return canQuery ? { leader: await findLeader(cluster, leaderTimeoutMs) } : {};
 }
 

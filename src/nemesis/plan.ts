@@ -4,6 +4,7 @@
 import { UsageError } from '../base/errors.ts';
 import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
 import { recordOf } from '../base/value-checks.ts';
+import { isMonitored } from '../cluster/inspector.ts';
 import type { Operation } from '../history/operation.ts';
 import { injectAndHeal, leaderTimeoutMs, type NamedFault, queryLeader } from './inject.ts';
 import type { FaultDeps, RunningNemesis } from './ports.ts';
@@ -31,7 +32,7 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
   const runFault = async (planned: PlannedFault): Promise<void> => {
     // If finding the leader requires querying the nodes, start the query early enough for it to
     // finish before the fault is due.
-    if (ports.cluster.inspectLeader === null) {
+    if (!isMonitored(ports.cluster)) {
       await sleepUntil(planned.startNs - leaderTimeoutMs * 1e6);
     } else {
       await sleepUntil(planned.startNs);

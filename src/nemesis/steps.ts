@@ -1,5 +1,6 @@
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
+import { isMonitored } from '../cluster/inspector.ts';
 import { nodeStatus } from '../cluster/status.ts';
 import type { NodeStatus } from '../system/node-status.ts';
 import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
@@ -30,7 +31,7 @@ export async function waitForStep(
     sleeper.cancel();
   };
 
-  const unsubscribe = cluster.onStep?.((step) => {
+  const unsubscribe = cluster.inspector?.onStep((step) => {
     if (step.kind !== kind || !nodes.includes(step.node)) {
       return;
     }
@@ -40,7 +41,7 @@ export async function waitForStep(
       onStep(step.node);
     }
   });
-  if (cluster.inspectLeader === null) {
+  if (!isMonitored(cluster)) {
     void pollForStep(cluster, nodes, kind, sleeper, onStep);
   }
 
@@ -119,13 +120,13 @@ export class StepFeed {
   }
 
   leader(): string | null {
-    const { inspectLeader } = this.#cluster;
-    return inspectLeader === null ? this.#reportedLeader : inspectLeader();
+    const inspectLeader = this.#cluster.inspector?.leader;
+    return inspectLeader ? inspectLeader() : this.#reportedLeader;
   }
 
   /** Returns a function that removes the listener. */
   subscribe(listener: (step: TriggerStep) => void): () => void {
-    const unsubscribe = this.#cluster.onStep?.(listener);
+    const unsubscribe = this.#cluster.inspector?.onStep(listener);
     this.#listeners.add(listener);
     return () => {
       unsubscribe?.();
@@ -138,7 +139,7 @@ export class StepFeed {
     if (node === this.#reportedLeader && !status?.isLeader) {
       this.#reportedLeader = null;
     }
-    if (status === null || this.#cluster.inspectLeader !== null) {
+    if (status === null || isMonitored(this.#cluster)) {
       return;
     }
 

@@ -92,10 +92,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly addresses = null;
   readonly databases = null;
   readonly machine: AgentMeter;
-  readonly onRuleViolation = null;
-  readonly inspectLeader = null;
-  readonly inspectStatus = null;
-  readonly onStep = null;
+  readonly inspector = null;
   abstract readonly hosts: Cluster['hosts'];
   abstract readonly pauseMethods: Cluster['pauseMethods'];
   abstract readonly power: Cluster['power'];

@@ -20,7 +20,8 @@ import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../syste
 import { observerHooksOf } from '../../system/observer.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
 import { ServerLog } from '../../system/server-log.ts';
-import type { NodeCrash, NodeObservation, PendingWork } from '../cluster.ts';
+import type { NodeCrash, NodeObservation } from '../cluster.ts';
+import type { PendingWork } from '../inspector.ts';
 import { lastLines } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';

@@ -23,7 +23,7 @@ const pausePerLatency = 5;
 /** Records the reactions of simulated nodes that are not polled. Returns a function that stops. */
 export function watchSteps(cluster: Cluster, record: RecordOperation): () => Promise<void> {
   const reactions = new ReactionMonitor(cluster.clock, record, minPollMs);
-  const unsubscribe = cluster.onStep?.((step) => reactions.observeStep(step));
+  const unsubscribe = cluster.inspector?.onStep((step) => reactions.observeStep(step));
   return async () => unsubscribe?.();
 }
 

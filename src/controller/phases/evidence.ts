@@ -33,12 +33,13 @@ export async function collectEvidence(run: Run): Promise<void> {
   }
 
   recordFailingLogLines(run);
-  cluster.endTraces?.();
+  const { inspector } = cluster;
+  inspector?.endTraces();
 
   // A swarm stores no files, so simulated traces are checked in memory.
   const { observer } = cluster.system;
-  if (cluster.trace !== undefined && observer?.traceFile !== undefined) {
-    await recordRuleViolations(record, cluster.trace.bind(cluster), { options, ...run.offsets }, observer);
+  if (inspector !== null && observer?.traceFile !== undefined) {
+    await recordRuleViolations(record, (node) => inspector.trace(node), { options, ...run.offsets }, observer);
   }
 }
 
@@ -50,8 +51,7 @@ function recordFailingLogLines({ cluster, damagedNodes, record }: Run): void {
   const logs = cluster.nodes.map((node) => ({
     node,
     source: 'stdout.log',
-    // Only a simulated cluster has `output`.
-    lines: cluster.output?.(node).split('\n') ?? [],
+    lines: cluster.inspector?.output(node).split('\n') ?? [],
   }));
   const matches = searchNodeLogs(logs, cluster.system, damagedNodes, { isSimulated: true });
   if (matches.failing.length > 0) {

@@ -2,7 +2,7 @@
 // seconds, so only a long wait tells a slow handler from one that hangs.
 
 import { sleep } from '../../base/ports/clock.ts';
-import type { PendingWork } from '../../cluster/cluster.ts';
+import type { PendingWork } from '../../cluster/inspector.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -38,7 +38,7 @@ export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): 
         node,
         request,
         ageNs: cluster.clock.nowNs() - startNs,
-        halfOpen: cluster.findHalfOpenConnection?.(node),
+        halfOpen: cluster.inspector?.findHalfOpenConnection(node),
       }));
     if (hangs.length === 0) {
       return waitedMs <= maxHarmlessWaitMs;

@@ -43,9 +43,9 @@ export function requireInjectable({
 export async function startCluster(run: Run): Promise<boolean> {
   const { cluster, options, interrupt, machine } = run;
   cluster.onCrash((crash) => recordEvent(run.record, 'node-crash', crash, { node: crash.node }));
-  cluster.onRuleViolation?.((violation) => recordViolation(run, violation));
+  cluster.inspector?.onRuleViolation((violation) => recordViolation(run, violation));
   if (options.system.service !== undefined) {
-    cluster.onShutdown?.((shutdown) => recordEvent(run.record, 'shutdown', shutdown, { node: shutdown.node }));
+    cluster.inspector?.onShutdown((shutdown) => recordEvent(run.record, 'shutdown', shutdown, { node: shutdown.node }));
   }
 
   run.context.onPhase('starting the cluster');

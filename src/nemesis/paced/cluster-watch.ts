@@ -4,6 +4,7 @@
 
 import { present } from '../../base/assert.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import { isMonitored } from '../../cluster/inspector.ts';
 import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { DenseStepKind } from '../../system/observer.ts';
 import type { FaultDeps, WriteMonitor } from '../ports.ts';
@@ -44,7 +45,7 @@ export class ClusterWatch {
 
   /** Whether a fault can follow a node's step at once. A poll comes many messages too late. */
   get seesSteps(): boolean {
-    return this.#cluster.inspectLeader !== null;
+    return isMonitored(this.#cluster);
   }
 
   /** The time within which a node that has lost its leader campaigns. */
@@ -72,8 +73,8 @@ export class ClusterWatch {
 
   /** Sends no request if it can, because a script of the run would lack it, and so might differ. */
   async status(node: string): Promise<ReportedStatus | null> {
-    const { inspectStatus } = this.#cluster;
-    if (inspectStatus === null) {
+    const inspectStatus = this.#cluster.inspector?.status;
+    if (!inspectStatus) {
       return nodeStatus(this.#cluster, node, statusTimeoutMs);
     }
     const status = inspectStatus(node);

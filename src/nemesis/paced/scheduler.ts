@@ -233,7 +233,7 @@ export class PacedScheduler implements RunningNemesis {
     const faults: string[] = [];
     const context = this.#createContext(paced.nemesis.name as CaseNemesis, initial, (target) => {
       // A later fault must not wait for a query of the leader, which may take a timeout.
-      const leader = faults.length === 0 ? initial.node : cluster.inspectLeader?.();
+      const leader = faults.length === 0 ? initial.node : cluster.inspector?.leader?.();
       const name = `${paced.name}-${round}.${faults.length + 1}`;
       faults.push(name);
       return this.#inject(paced, name, { target, fault: paced.nemesis.createFault(target, cluster) }, leader);

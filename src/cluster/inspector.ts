@@ -1,0 +1,53 @@
+import type { RuleViolation } from '../checker/protocol.ts';
+import type { ShutdownValue } from '../history/event-values.ts';
+import type { NodeStatus } from '../system/node-status.ts';
+import type { TriggerStep } from '../system/observer.ts';
+
+/** What only a simulation knows about its nodes. No call sends a request or takes virtual time. */
+export interface Inspector {
+  /**
+   * Returns the current leader. The property is null unless a monitor sees the nodes' state;
+   * `findLeader` then queries the nodes.
+   */
+  readonly leader: (() => string | null) | null;
+  /** Likewise for the status of a node, which is null unless the node is running. */
+  readonly status: ((node: string) => NodeStatus | null) | null;
+
+  /**
+   * Calls the listener whenever a node takes an important step, such as becoming a candidate or
+   * taking a snapshot. Returns a function that removes the listener.
+   *
+   * Without a monitor, only starts and syncs are reported. Callers can then still infer some steps
+   * from the statuses that the nodes report.
+   */
+  onStep(listener: (step: TriggerStep) => void): () => void;
+  /** Calls the listener once for each protocol rule that the monitor finds violated. */
+  onRuleViolation(listener: (violation: RuleViolation) => void): void;
+  /** Calls the listener when a program with an HTTP server has exited after SIGTERM. */
+  onShutdown(listener: (shutdown: ShutdownValue) => void): void;
+
+  /** Returns everything that a node has printed. */
+  output(node: string): string;
+  trace(node: string): string;
+  /** Makes the programs add to their traces what they still wait for. */
+  endTraces(): void;
+  /** Returns a service's unanswered requests and running cron jobs. */
+  pendingWork(): readonly PendingWork[];
+  /** Describes a half-open connection that may block a node. */
+  findHalfOpenConnection(node: string): string | undefined;
+}
+
+/** A request that a node is handling, or one execution of a cron job. */
+export interface PendingWork {
+  readonly node: string;
+  /** Such as `POST /orders`. Undefined for a cron job. */
+  readonly request?: string;
+  /** The time of its start, on the cluster's clock. */
+  readonly startNs: number;
+  isPending(): boolean;
+}
+
+/** Whether a monitor sees the nodes' state, so that leaders and steps are known without polling. */
+export function isMonitored({ inspector }: { readonly inspector: Inspector | null }): boolean {
+  return inspector !== null && inspector.leader !== null;
+}

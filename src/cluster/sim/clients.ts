@@ -1,0 +1,136 @@
+import { present } from '../../base/assert.ts';
+import { AbortedError, type Callback, type ChaosError, UsageError } from '../../base/errors.ts';
+import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
+import type { Random } from '../../base/random.ts';
+import { isUserCode, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { HostPorts, MemoryWorld } from '../../simulator/world/world.ts';
+import type { ClusterInfo } from '../../system/cluster-info.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import type { HookedMachine } from '../../system/machine-hooks.ts';
+import type { Obstacles } from '../../system/obstacles.ts';
+import type { SimulatedClients } from '../../system/simulated-clients.ts';
+import { hasSimulatedClients } from '../../system/simulated-clients.ts';
+import { lastLines } from '../last-lines.ts';
+import { createDisconnectPolicy } from './hangs.ts';
+import { clientHost } from './sim-node.ts';
+
+/**
+ * The simulated host from which the harness sends status requests. It is separate from the clients'
+ * host, so that these requests do not change the random latencies that clients get.
+ */
+export const observerHost = 'observer';
+
+/** What the clients' machine needs from its cluster. */
+interface ClientContext {
+  readonly random: Random;
+  readonly obstacles: Obstacles;
+  plan(): ClusterInfo;
+  /** Ends the simulation with an error. */
+  fail(error: ChaosError): void;
+  /** Returns whether the request that has just timed out must still end. */
+  onRequestTimeout(): boolean;
+}
+
+/** The two hosts that send requests to the nodes, and take no faults. */
+export class SimClients {
+  readonly #world: MemoryWorld;
+  #client: RequestClient | null = null;
+  /** The client that sends status requests to the nodes. */
+  #statusClient: RequestClient | null = null;
+  /** Null for the built-in node, whose clients are part of the harness. */
+  #callerClock: SimulatedClients['callerClock'] | null = null;
+  #log = '';
+
+  constructor(world: MemoryWorld) {
+    this.#world = world;
+  }
+
+  /** Starts both hosts. Resolves to a version of the system whose functions run in virtual time. */
+  async start(definition: SystemDefinition, context: ClientContext): Promise<SystemDefinition> {
+    const ports = this.#world.host(clientHost).start();
+    this.#client = ports.requestClient;
+    this.#statusClient = this.#world.host(observerHost).start().requestClient;
+    if (!hasSimulatedClients(definition)) {
+      return definition;
+    }
+
+    const machine = this.#createMachine(ports, context);
+    const staysConnected = createDisconnectPolicy(context.onRequestTimeout);
+    const { system, http, callerClock } = await definition.simulateClients(machine, this.#world.clock, staysConnected);
+    this.#callerClock = callerClock;
+    if (http !== null) {
+      this.#client = http;
+      this.#statusClient = http;
+    }
+    return system;
+  }
+
+  get isRunning(): boolean {
+    return this.#client !== null;
+  }
+
+  call(address: Address, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
+    const client = request.path === '/status' ? this.#statusClient : this.#client;
+    present(client, 'the clients are not running').call(address, request, timeoutMs, this.#bindToCaller(done));
+  }
+
+  stop(): void {
+    for (const client of [this.#client, this.#statusClient]) {
+      client?.close();
+    }
+    if (this.#client !== null) {
+      this.#world.host(clientHost).crash();
+    }
+    this.#client = null;
+    this.#statusClient = null;
+  }
+
+  /** Code that awaits a response must resume where it sent the request, to keep its clock. */
+  #bindToCaller(done: Callback<ApiResponse>): Callback<ApiResponse> {
+    const clock = this.#callerClock?.();
+    return clock === undefined ? done : (outcome) => clock.soon(() => done(outcome));
+  }
+
+  #createMachine(ports: HostPorts, { random, obstacles, plan, fail }: ClientContext): HookedMachine {
+    return {
+      node: clientHost,
+      incarnation: 1,
+      random,
+      trace: null,
+      nodeObserver: null,
+      onRareState: null,
+      exit: (error) => fail(toClientError(error, this.#log)),
+      onTerminate: () => {},
+      warn: () => {},
+      obstacles,
+      runScoped: (create) => create(),
+      ...ports,
+      server: ports.requestServer,
+      client: ports.requestClient,
+      get cluster() {
+        return plan();
+      },
+      log: (line) => {
+        this.#log += `${line}\n`;
+      },
+    };
+  }
+}
+
+/**
+ * Describes why the simulated process of the clients has ended: a call of `process.exit`, or an
+ * error that nothing caught.
+ */
+function toClientError(cause: Error, log: string): ChaosError {
+  const location = parseStack(cause.stack ?? '').find(isUserCode);
+  const locationSuffix = location === undefined ? '' : ` at ${location}`;
+  if (cause.message.endsWith('process.exit was called')) {
+    return new AbortedError('exited', `a client called process.exit${locationSuffix}`, {
+      remedy: 'Throw an error instead of calling process.exit.',
+    });
+  }
+  return new UsageError('client-failed', `a client failed${locationSuffix}: ${lastLines(log) || cause.message}`, {
+    remedy: "Await each promise in the system's module, and listen for the `error` events of its drivers.",
+    cause,
+  });
+}

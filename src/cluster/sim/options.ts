@@ -1,0 +1,31 @@
+import type { DelayDistribution } from '../../base/ports/conditions.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import type { ClusterOptions } from '../cluster.ts';
+
+export interface SimOptions extends ClusterOptions {
+  /** The system that the nodes run. It must define `simulate`. */
+  readonly system: SystemDefinition;
+  /** The values of the system's own options. */
+  readonly systemOptions?: Readonly<Record<string, string>>;
+  /** The kind of server for each dependency that has a choice. */
+  readonly servers?: Readonly<Record<string, string>> | undefined;
+  /** The baseline latencies for messages between nodes, disk syncs and disk reads. */
+  readonly linkLatency: DelayDistribution;
+  readonly syncLatency: DelayDistribution;
+  readonly readLatency: DelayDistribution;
+  /** Whether the nodes write traces. */
+  readonly traced: boolean;
+  /** Whether the harness checks the protocol rules after every step that a node takes. */
+  readonly watched: boolean;
+  /**
+   * The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with
+   * `virtual-timeout`.
+   */
+  readonly timeoutMs: number;
+  /**
+   * The clients' shortest operation timeout, which limits late writes. By default there is none.
+   */
+  readonly opTimeoutMs?: number;
+  /** Whether a request may rightly wait for ever, as for a lock that is never released. */
+  readonly mayBlock?: boolean;
+}

@@ -1,0 +1,122 @@
+// Starts the programs of a simulated cluster in order, and waits until they are ready.
+
+import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
+import { type Clock, deadlineAfter, pollUntil, sleep, withTimeout } from '../../base/ports/clock.ts';
+import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
+import { programOf, workersOf } from '../../system/dependencies.ts';
+import type { Obstacles } from '../../system/obstacles.ts';
+import { hasSimulatedClients } from '../../system/simulated-clients.ts';
+import { TestedNode } from '../../system/tested-node.ts';
+import type { Cluster } from '../cluster.ts';
+import { awaitStarts, StartupExitError } from '../startup.ts';
+import type { SimOptions } from './options.ts';
+import type { SimNode } from './sim-node.ts';
+
+const readyPollMs = 50;
+/**
+ * How long programs run on after a start with obstacles, to reach those in their first background
+ * work.
+ */
+const obstacleSearchMs = 1000;
+
+interface StartupContext {
+  readonly cluster: Cluster;
+  readonly options: SimOptions;
+  readonly obstacles: Obstacles;
+  nodeOf(name: string): SimNode;
+}
+
+/**
+ * Starts the dependencies, then the nodes and workers. An obstacle does not stop that, so that
+ * the error lists those of all programs.
+ */
+export async function startPrograms(context: StartupContext): Promise<void> {
+  const { cluster, options, obstacles } = context;
+  const start = (names: readonly string[]): Promise<void> =>
+    startNodes(context, names).catch((error: unknown) => {
+      // After an obstacle, a failed start is expected. The obstacles are reported below instead.
+      if (obstacles.isEmpty) {
+        throw obstacles.withSuspects(error);
+      }
+    });
+
+  const { nodes } = options;
+  const workers = workersOf(cluster.system);
+  const dependencies = cluster.nodes.slice(nodes.length);
+  await start(dependencies.filter((name) => !workers.includes(name)));
+  await Promise.all([start(nodes), start(workers)]);
+
+  if (obstacles.isEmpty) {
+    return;
+  }
+  await sleep(cluster.clock, obstacleSearchMs);
+  throw obstacles.withSuspects(obstacles.toError(cluster.system.name));
+}
+
+/**
+ * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate`
+ * function has resolved for it and its `ready.node` check has passed.
+ */
+async function startNodes({ cluster, options, nodeOf }: StartupContext, names: readonly string[]): Promise<void> {
+  const timeoutMsOf = (name: string) => programOf(cluster.system, name).ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
+  // Wait slightly longer than a Node.js program's own startup timeout, whose error is more
+  // useful: it names the ports that the program listens on.
+  const starts = names.map((name) => startNode(nodeOf(name), cluster.clock, timeoutMsOf(name) + readyPollMs));
+  const servesClients = names.some((name) => options.nodes.includes(name));
+  if (servesClients) {
+    await awaitStarts(starts);
+  } else {
+    await Promise.all(starts);
+  }
+
+  await Promise.all(
+    names.map(async (name) => {
+      const isReady = programOf(cluster.system, name).ready?.node;
+      // The built-in node needs no check: it is ready once its `simulate` function resolves.
+      if (isReady === undefined || !hasSimulatedClients(options.system)) {
+        return;
+      }
+      const testedNode = new TestedNode(name, cluster, timeoutMsOf(name));
+      await pollUntilReady(cluster.clock, name, timeoutMsOf(name), () => isReady(testedNode, cluster.plan));
+    }),
+  );
+}
+
+/**
+ * Retries `check`, a readiness check from the system definition, until it succeeds or times out.
+ */
+export async function pollUntilReady(
+  clock: Clock,
+  subject: string,
+  timeoutMs: number,
+  check: () => Promise<unknown>,
+): Promise<void> {
+  let lastError: unknown;
+  const isReady = await pollUntil(clock, readyPollMs, deadlineAfter(clock, timeoutMs), () =>
+    withTimeout(clock, timeoutMs, check()).then(
+      () => true,
+      (error: unknown) => {
+        lastError = error;
+        return null;
+      },
+    ),
+  );
+
+  if (isReady !== null) {
+    return;
+  }
+  const { message } = asChaosError(lastError, 'ready');
+  throw new ChaosError('cluster-not-ready', `${subject} runs, but is not ready: ${message}`);
+}
+
+async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {
+  await withTimeout(clock, timeoutMs, node.start()).catch((error: unknown) => {
+    if (error instanceof UsageError) {
+      throw error;
+    }
+    if (node.state === 'dead') {
+      throw new StartupExitError(`${node.name} did not start: ${node.log.replace(/^cannot start: /, '')}`);
+    }
+    throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
+  });
+}
