@@ -116,7 +116,7 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - name: Reproduce known bugs
-        run: npm ci && npm run build && npm run redis && rm -r test/verdicts/found/results && npm run verdicts -- found
+        run: npm ci && npm run build && npm run redis && rm -r docs/found/results && npm run verdicts -- found
         env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() }}
@@ -124,7 +124,6 @@ jobs:
           name: found
           path: |
             docs/found*
-            test/verdicts/found/results
             runs/found
 
   # Fails if a correct system is not valid, or a broken one is not invalid.

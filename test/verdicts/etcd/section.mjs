@@ -1,9 +1,10 @@
 // The section of docs/found.md about etcd's track record, from the stored results.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { root } from '../case.mjs';
 import { brokenVersions, fixedVersion, rows } from './rows.mjs';
 
-export const resultFile = (version) => join(import.meta.dirname, 'results', `${version}.json`);
+export const resultFile = (version) => join(root, 'docs/found/etcd-results', `${version}.json`);
 
 export function loadNights() {
   const files = [...brokenVersions, fixedVersion].map(resultFile).filter((file) => existsSync(file));

@@ -53,7 +53,7 @@ export function pageOf(all) {
   return `# Bugs of real systems
 
 ${found.length} anomalies of ${systems.size} systems, each found by one command. The systems are unmodified, unless a row says otherwise. Default runs were tried on ${tried.length} and find ${byDefault.length}, of which ${simulated.length} are simulated.
-[The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run verdicts -- found\` writes this page from [its runs](../test/verdicts/found/results).
+[The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run verdicts -- found\` writes this page from [its runs](found/results).
 
 - **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
 - **control**: the same command with a version or a setting that lacks this anomaly. It is called **safe** only if it is also valid in all five default runs, which inject other faults. A few valid runs do not prove it correct.

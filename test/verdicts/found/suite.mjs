@@ -1,8 +1,8 @@
 // Reproduces the bugs in rows.mjs, runs their controls, and writes docs/found.md.
 //
-// The whole suite takes hours. So each run is stored in results/ as soon as it has ended, and is
-// not repeated. To measure a row again, delete its file there. Invocations for different rows may
-// run concurrently.
+// The whole suite takes hours. So each run is stored in docs/found/results/ as soon as it has
+// ended, and is not repeated. To measure a row again, delete its file there. Invocations for
+// different rows may run concurrently.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -74,7 +74,7 @@ export class FoundSuite {
   }
 }
 
-export default new FoundSuite({ resultsFolder: join(import.meta.dirname, 'results'), docsFolder: join(root, 'docs') });
+export default new FoundSuite({ resultsFolder: join(root, 'docs/found/results'), docsFolder: join(root, 'docs') });
 
 /** Runs a case, and adds the figures that the page shows. */
 function measure(testCase, seed, runsDir) {
