@@ -16,7 +16,7 @@ async function leadersFound(delaysMs: readonly number[]) {
     clock,
     backend: 'docker',
     nodes: ['n1'],
-    inspectLeader: null,
+    inspector: null,
     system: { status },
   } as unknown as Cluster;
   for (const _ of delaysMs) {

@@ -2,7 +2,7 @@
 
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { isProtocolRule } from '../../src/checker/protocol.ts';
-import type { Cluster } from '../../src/cluster/cluster.ts';
+import type { Inspector } from '../../src/cluster/inspector.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { type SimulatedRun, simulateRun } from '../../src/controller/simulation.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
@@ -104,9 +104,9 @@ describe('a run in memory', () => {
 
   it('reports a rule violation during the first election', async () => {
     const options = specOf({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
-    const onRuleViolation: Cluster['onRuleViolation'] = (listener) =>
+    const onRuleViolation: Inspector['onRuleViolation'] = (listener) =>
       listener({ rule: 'vote-majority', nodes: ['n1'], sentence: 'n1 leads' });
-    const prepare = (cluster: Cluster): void => void Object.assign(cluster, { onRuleViolation });
+    const prepare = (cluster: SimCluster): void => void Object.assign(cluster.inspector, { onRuleViolation });
     const { results } = await simulateRun(options, { prepare });
     expect(results).toMatchObject({ valid: false, anomalies: [{ kind: 'vote-majority', sentence: 'n1 leads.' }] });
   });

@@ -27,7 +27,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',
   'simulator/tracing/traffic-explainer.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/certificates.ts': 'writes the dates of certificates, which only real networks have',
-  'system/definition.ts': 'imports nothing but types',
+  'system/image.ts': 'imports nothing but types',
   'base/real/package-folder.ts': 'finds the folder of this package, once, when it is loaded',
   'node/raft.ts': 'finds the files for the image of containers, once, when it is loaded',
   'base/format.ts': 'writes numbers for people, once the run is over',

@@ -6,7 +6,7 @@ import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
-import type { NodeStatus } from '../../src/system/definition.ts';
+import type { NodeStatus } from '../../src/system/node-status.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { scaled } from '../support/scale.ts';
 import { specOf } from '../support/spec.ts';
@@ -54,7 +54,7 @@ beforeAll(() => cluster.drive(cluster.start()));
 
 function withStatus(status?: (node: TestedNode) => Promise<NodeStatus>) {
   const { status: _, ...system } = cluster.system;
-  return withOverrides(cluster, { inspectLeader: null, system: status === undefined ? system : { ...system, status } });
+  return withOverrides(cluster, { inspector: null, system: status === undefined ? system : { ...system, status } });
 }
 
 it('a nemesis hits every node once before it hits any twice', async () => {
@@ -118,7 +118,7 @@ it('an isolated leader is reconnected only after a failover, or after twice the 
     const leads = (name: string) =>
       name === 'n1' || (name === 'n2' && simulation.clock.nowNs() - beginNs > electedAfterMs * 1e6);
     const slow = withOverrides(simulation, {
-      inspectLeader: null,
+      inspector: null,
       system: { ...raft, status: async ({ name }) => ({ isLeader: leads(name), term: name === 'n2' ? 2 : 1 }) },
     });
     const times: number[] = [];

@@ -32,7 +32,7 @@ it('injects many short faults that mostly leave a majority, some of them right a
   const lastStepNs = new Map<string, number>();
   const killDelaysMs: number[] = [];
   const prepare = (cluster: SimCluster): void => {
-    cluster.onStep(({ kind, node }) => {
+    cluster.inspector.onStep(({ kind, node }) => {
       kinds.add(kind);
       lastStepNs.set(node, cluster.clock.nowNs());
     });
@@ -67,7 +67,9 @@ it('sees the truncation of the log of a deposed leader', async () => {
   const spec = specOf({ backend: 'sim', nodeCount: 3, rate: 40, timeLimitMs: 2000, nemeses }, 1);
   const steps: TriggerStep[] = [];
 
-  const { results } = await simulateRun(spec, { prepare: (cluster) => cluster.onStep((step) => steps.push(step)) });
+  const { results } = await simulateRun(spec, {
+    prepare: (cluster) => cluster.inspector.onStep((step) => steps.push(step)),
+  });
 
   expect(steps.find(({ kind }) => kind === 'truncation')).toMatchObject({ node: results.faults[0]!.leader });
 });
@@ -125,7 +127,7 @@ it("sees the starts and syncs of a user's program, and tears its synchronous wri
     timeLimitMs: 30_000,
   });
   const kinds = new Set<string>();
-  const prepare = (cluster: SimCluster) => void cluster.onStep(({ kind }) => void kinds.add(kind));
+  const prepare = (cluster: SimCluster) => void cluster.inspector.onStep(({ kind }) => void kinds.add(kind));
 
   const { results } = await simulateRun(spec, { system: system.definition, prepare });
 
@@ -136,7 +138,7 @@ it("sees the starts and syncs of a user's program, and tears its synchronous wri
 
 it('infers steps and the leader from statuses, if no observer reports them', () => {
   const cluster = createSimulation(denseSpec(['kill']), { traced: false });
-  const feed = new StepFeed(withOverrides(cluster, { inspectLeader: null }));
+  const feed = new StepFeed(withOverrides(cluster, { inspector: null }));
   const steps: TriggerStep[] = [];
   feed.subscribe((step) => void steps.push(step));
 

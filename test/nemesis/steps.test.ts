@@ -25,7 +25,7 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
   const { clock } = cluster;
   const steps: (TriggerStep & { readonly atNs: number })[] = [];
   const faults: { readonly node: string; readonly atNs: number }[] = [];
-  cluster.onStep?.((step) => void steps.push({ ...step, atNs: clock.nowNs() }));
+  cluster.inspector.onStep((step) => void steps.push({ ...step, atNs: clock.nowNs() }));
   const record: FaultDeps['record'] = ({ type, f, value }) => {
     const { hit: [node = ''] = [] } = value as { readonly hit?: readonly string[] };
     if (type === 'invoke' && f === 'start-kill') {
@@ -106,7 +106,7 @@ const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown
 it.each(stepKinds)('a %s step is detected by polling if the cluster does not report steps', async (kind) => {
   const options = specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '10' } }, 5);
   const cluster = createSimulation(options, { traced: false });
-  const unwatched = withOverrides(cluster, { onStep: null, inspectLeader: null });
+  const unwatched = withOverrides(cluster, { inspector: null });
   const run = async () => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');

@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { ClusterChanges, Dependency, Readiness, SystemDefinition } from '../../src/system/definition.ts';
+import type { ClusterChanges } from '../../src/system/actions.ts';
+import type { Readiness, SystemDefinition } from '../../src/system/definition.ts';
+import type { HookedDependency } from '../../src/system/dependencies.ts';
 import { compileAddOn } from '../support/add-on.ts';
 import {
   type Case,
@@ -203,7 +205,6 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     },
     docker: ({ probe }) => expectUsageError(probe(simulated), 'cannot run in Docker'),
   },
-  simulateClients: ({ probe }) => expectUsageError(probe('simulateClients: async () => ({})'), 'simulateClients'),
   observer: async ({ probe, raft }) => {
     // The built-in node is described like any other system. Its observer checks Raft's invariants.
     expect((await raft('')).json.checkers['protocol']?.valid).toBe(true);
@@ -321,7 +322,7 @@ export const actionCases: Readonly<Record<keyof ClusterChanges, Case>> = {
 
 const dropCommits = '--nemesis network:fault=drop-commits';
 
-export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
+export const dependencyCases: Readonly<Record<keyof HookedDependency, Case>> = {
   program: prints('db', 'args'),
   image: {
     sim: ({ probe }) => expectUsageError(probe(withDb(shellImage)), 'its dependency db'),

@@ -2,10 +2,10 @@ import { seededRandom } from '../../src/base/random.ts';
 import { type PostgresOptions, postgres } from '../../src/simulator/databases/postgres.ts';
 import { Program } from '../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import type { SimulatedMachine } from '../../src/system/definition.ts';
+import type { HookedMachine } from '../../src/system/machine-hooks.ts';
 import { Obstacles } from '../../src/system/obstacles.ts';
 
-export interface PostgresRun extends PostgresOptions, Pick<SimulatedMachine, 'nextWriteDelay'> {
+export interface PostgresRun extends PostgresOptions, Pick<HookedMachine, 'nextWriteDelay'> {
   readonly seed?: number;
   /** The virtual time after which the run ends, in milliseconds. */
   readonly timeMs?: number;

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { clientProgram } from '../../src/system/client-program.ts';
-import type { ClusterInfo } from '../../src/system/definition.ts';
+import type { ClusterInfo } from '../../src/system/cluster-info.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import type { RegisterClient } from '../../src/system/typed-clients.ts';
 

@@ -5,7 +5,7 @@ import { needsChromium } from '../support/needs.ts';
 import { pageAt } from '../support/pages.ts';
 import { foundSuite, runSuite, writeSuite } from './fixtures.ts';
 
-const results = join(import.meta.dirname, 'found/results');
+const results = join(import.meta.dirname, '../../docs/found/results');
 
 /** The suite with only those seeds for which it has a stored run, so that nothing is started. */
 const storedSuite = `${foundSuite.replace('export default', 'const suite =')}

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import type { ClusterInfo } from '../../../src/system/definition.ts';
+import type { ClusterInfo } from '../../../src/system/cluster-info.ts';
 import { isRefused, type TestedNode } from '../../../src/system/tested-node.ts';
 import { withDirectory, writeFiles } from '../../cli/command-line.ts';
 

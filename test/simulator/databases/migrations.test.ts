@@ -8,7 +8,7 @@ import { readMigrations } from '../../../src/simulator/databases/postgres/migrat
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
 import { codeCacheFolder } from '../../../src/simulator/nodejs/code-cache.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
-import { skippedPreparations } from '../../../src/system/definition.ts';
+import { skippedPreparations } from '../../../src/system/dependencies.ts';
 import { run, withDirectory } from '../../cli/command-line.ts';
 import { needsPostgres } from '../../support/needs.ts';
 

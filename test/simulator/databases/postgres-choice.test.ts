@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { prepareSystem } from '../../../src/controller/spec/user-module.ts';
 import { type PostgresOptions, postgres } from '../../../src/simulator/databases/postgres.ts';
+import type { HookedDependency } from '../../../src/system/dependencies.ts';
 import { needsPostgres } from '../../support/needs.ts';
 import { specOf } from '../../support/spec.ts';
 
@@ -42,14 +43,16 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
   });
 
   it('is the recorded one in a replay, if none is pinned', () => {
-    expect(postgres().chooseServer?.({ name: 'db', faults: [], recorded: 'installed' })).toBe('installed');
+    expect((postgres() as HookedDependency).chooseServer?.({ name: 'db', faults: [], recorded: 'installed' })).toBe(
+      'installed',
+    );
   });
 
   it.each([
     [{}, 'unknown'],
     [{ server: 'installed' }, 'container'],
   ] as const)('is not replaced in a replay: %j, recorded as %s', (options, recorded) => {
-    const choose = () => postgres(options).chooseServer?.({ name: 'db', faults: [], recorded });
+    const choose = () => (postgres(options) as HookedDependency).chooseServer?.({ name: 'db', faults: [], recorded });
     expect(choose).toThrow(expect.objectContaining({ code: 'no-replay' }));
   });
 

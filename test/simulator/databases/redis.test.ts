@@ -6,7 +6,7 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { redis } from '../../../src/simulator/databases/redis.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
-import type { SimulatedMachine } from '../../../src/system/definition.ts';
+import type { SimulatedMachine } from '../../../src/system/simulated-machine.ts';
 import { needsSimulatedRedis } from '../../support/needs.ts';
 import { scaled } from '../../support/scale.ts';
 import { specOf } from '../../support/spec.ts';
@@ -18,7 +18,7 @@ function cacheWorld(settings: Readonly<Record<string, string>> = {}) {
   const client = world.host('client').start();
   let start = 0;
   const begin = () => {
-    const ports = { ...host.start(), trace: null };
+    const ports = { ...host.start(), trace: null, runScoped: (create: () => unknown) => create() };
     const random = world.random.fork('machine');
     const rest = { node: 'cache', start: ++start, random, log: () => undefined, onTerminate: () => undefined };
     const exit = (error: Error) => {

@@ -8,7 +8,7 @@ import { nodeHooks } from '../../../../src/cluster/docker/images/base-image.ts';
 import { podImages } from '../../../../src/cluster/docker/images/images.ts';
 import { prepareSystem } from '../../../../src/controller/spec/user-module.ts';
 import { defineSystem } from '../../../../src/system/define-system.ts';
-import { type ImageSource, imageOf } from '../../../../src/system/definition.ts';
+import { type ImageSource, imageOf } from '../../../../src/system/image.ts';
 import { withDirectory, writeFiles } from '../../../cli/command-line.ts';
 import { needsDocker } from '../../../support/needs.ts';
 import { log } from '../support.ts';
