@@ -169,21 +169,21 @@ describe('language', () => {
     // A directive for the linter must stay on one line, and a placeholder marks generated code.
     const comment = /^\s*(\/[/*]|\* )(?! biome-ignore|.*\$\{)/;
     const isTooLong = (line: string) => line.length > 100 && comment.test(line);
-    const places = files.flatMap((file) =>
+    const locations = files.flatMap((file) =>
       pageAt(`src/${file}`)
         .split('\n')
         .flatMap((line, index) => (isTooLong(line) ? [`${file}:${index + 1}`] : [])),
     );
-    expect(places).toEqual([]);
+    expect(locations).toEqual([]);
   });
 
   it('has at most 20 branches in a function', () => {
-    const places = files.flatMap((file) =>
+    const locations = files.flatMap((file) =>
       countBranches(pageAt(`src/${file}`))
         .filter(({ branches }) => branches > 20)
         .map(({ line, branches }) => `${file}:${line} has ${branches}`),
     );
-    expect(places).toEqual([]);
+    expect(locations).toEqual([]);
   });
 
   it('counts the branches of closures, but not the cases of a switch', () => {

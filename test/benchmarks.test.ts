@@ -30,12 +30,12 @@ describe('the nightly benchmarks', () => {
   ];
 
   /**
-   * Returns the numbers of the nights that fail. A ratio that a night does not name is unchanged,
+   * Returns the numbers of the runs that fail. A ratio that a run does not name is unchanged,
    * and null removes it.
    */
-  function failingNights(nights: readonly Record<string, number | null>[], commits: readonly string[] = []): number[] {
+  function failingRuns(runs: readonly Record<string, number | null>[], commits: readonly string[] = []): number[] {
     let lastNight: unknown = null;
-    return nights.flatMap((changes, index) => {
+    return runs.flatMap((changes, index) => {
       const ratios = Object.entries<number | null>({ a: 3, b: 3, noisy: 3, ...changes });
       const figures = ratios.flatMap(([name, ratio]) => (ratio === null ? [] : [{ name, ratio }]));
       const tonight = [{ title: 'Checker', figures }];
@@ -55,12 +55,12 @@ describe('the nightly benchmarks', () => {
     ['fail if a ratio disappears', [{ a: null }, { a: null }], [2]],
     ['fail if a measurement is broken', [{ a: Number.NaN }, { a: Number.POSITIVE_INFINITY }], [2]],
     ['ignore noisy and new figures', Array(2).fill({ noisy: 0.1, added: 0.1 }), []],
-  ])('%s', (_, nights, failing) => {
-    expect(failingNights(nights)).toEqual(failing);
+  ])('%s', (_, runs, failing) => {
+    expect(failingRuns(runs)).toEqual(failing);
   });
 
   it('count again after a new baseline', () => {
-    expect(failingNights([{ a: 1 }, { a: 1 }, { a: 1 }], ['first', 'second', 'second'])).toEqual([3]);
+    expect(failingRuns([{ a: 1 }, { a: 1 }, { a: 1 }], ['first', 'second', 'second'])).toEqual([3]);
   });
 
   it('have a baseline in which everything was measured', () => {

@@ -8,7 +8,7 @@ const { mistakes } = (await load('planted')) as { readonly mistakes: readonly { 
 const { findSite, mutantOf, sitesOf, withSwitches } = await load('switches');
 const { Search } = await load('search');
 
-// `npm run mutants` runs only at night. This notices sooner that the library's text has changed.
+// `npm run mutants` runs only nightly. This notices sooner that the library's text has changed.
 it.each(mistakes)('the mistake $name can be switched in the compiled library', (mistake) => {
   expect(sitesOf(root, mutantOf(root, mistake), 0)).not.toEqual([]);
 });

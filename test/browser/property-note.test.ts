@@ -9,7 +9,7 @@ describe('the description of a property in a state', () => {
     ['sometimes', true, 3, 'holds here'],
     ['sometimes', true, 1, 'holds here, first held at step 1'],
     ['sometimes', false, 1, 'holds at step 1'],
-  ] as const)('%s, holds: %s, decided at step %s of 3: %s', (expectation, holds, decidedAt, words) => {
-    expect(propertyNote({ name: '', expectation, holds, decidedAt }, 3)?.text).toBe(words);
+  ] as const)('%s, holds: %s, decided at step %s of 3: %s', (expectation, holds, decidedAt, note) => {
+    expect(propertyNote({ name: '', expectation, holds, decidedAt }, 3)?.text).toBe(note);
   });
 });

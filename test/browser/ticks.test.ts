@@ -7,8 +7,8 @@ describe('the ticks of a linear axis', () => {
     [7.9, 9.3, 5, [8, 8.5, 9]],
     [0.1, 0.13, 3, [0.1, 0.11, 0.12, 0.13]],
     [0, 86_400, 1, [0, 50_000]],
-  ])('from %d to %d, at most about %d', (from, to, most, ticks) => {
-    expect(linearTicks(from, to, most)).toEqual(ticks);
+  ])('from %d to %d, at most about %d', (from, to, maxTicks, ticks) => {
+    expect(linearTicks(from, to, maxTicks)).toEqual(ticks);
   });
 });
 

@@ -59,10 +59,10 @@ test.each([
     { ...bad, anomalies: [lost, { ...lost, operations: undefined }] },
     'anomalies.1.operations is missing',
   ],
-])('a checker that returns %s gives unknown and names the invalid field', (_, returned, place) => {
+])('a checker that returns %s gives unknown and names the invalid field', (_, returned, field) => {
   const { valid, checkers, summary } = analyzeHistory(succeeding().history, { a: () => returned as never });
   expect([valid, checkers['a']?.stats]).toEqual(['unknown', { error: 'no-verdict' }]);
-  expect(summary).toContain(place);
+  expect(summary).toContain(field);
 });
 
 test('an empty history is unknown', () => {

@@ -75,7 +75,7 @@ describe('unknown', () => {
     });
   });
 
-  test('a fault is not said to be without effect if the run ended before it was healed', () => {
+  test('a fault is not reported as ineffective if the run ended before it was healed', () => {
     const script = new NemesisScript();
     script.start('network-1', { effective: false }).success();
     expect(extractFaults(script.history).map(describeEffect)).toMatchSnapshot();

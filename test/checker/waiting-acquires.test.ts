@@ -11,7 +11,7 @@ it.for([
   [6, ['stale-token']],
   [7, ['stale-token']],
   [8, []],
-] as const)('judges the token %i of a client that waited for the holder of 7', ([token, kinds]) => {
+] as const)('checks the token %i of a client that waited for the holder of 7', ([token, kinds]) => {
   const history = [[0, 1, 2].map(waits), gets(0, 5), releases(0), gets(1, 7), releases(1), gets(2, token)].flat();
   expect(checkLinearizability(history, mutex).anomalies.map(({ kind }) => kind)).toEqual(kinds);
 });

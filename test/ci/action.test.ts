@@ -34,7 +34,7 @@ describe('the action', () => {
     expect(uploadedRecord(job, [...job.storage.artifacts.keys()][1]).valid).toBe(true);
   });
 
-  it('is unknown without Docker, and says why first', async () => {
+  it('is unknown without Docker, and reports why first', async () => {
     const job = new Job({ environment: noDocker });
     configure(job, { tests: [{ ...passing, backend: undefined }] });
     const { hasFailed, summary, log } = await job.use({ issues: 'false' });

@@ -22,7 +22,7 @@ it('shows the time limit only until it has passed', () => {
   expect(describeStatus({ ...event, elapsedMs: 4000 })).toBe('running 4 s');
 });
 
-it('says what the final reads wait for', () => {
+it('reports what the final reads wait for', () => {
   const status = describeStatus({ ...event, phase: 'final reads', waitingFor: '3 missing values to appear' });
   expect(status).toBe('final reads 2 s: waiting for 3 missing values to appear');
 });

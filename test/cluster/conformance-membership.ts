@@ -72,21 +72,21 @@ export function membershipConformance(subject: () => Cluster): void {
   });
 
   scenario('transfers leadership, whichever node receives the request', async (cluster) => {
-    for (const asked of cluster.nodes.slice(0, 3)) {
+    for (const member of cluster.nodes.slice(0, 3)) {
       const leader = await leaderStatus(cluster, 2000);
       const transferee = cluster.nodes.find((node) => node !== leader?.node)!;
       const observer = cluster.nodes.find((node) => node !== transferee)!;
       const [to] = plannedNodes(cluster, [transferee]);
-      await until(cluster, `${asked} hands over to ${transferee}`, async () => {
+      await until(cluster, `${member} hands over to ${transferee}`, async () => {
         await runAdmin(
           cluster,
-          asked,
+          member,
           ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
         );
         const status = await nodeStatus(cluster, observer, 2000);
         return status?.leader === transferee && status.term > (leader?.term ?? 0);
       });
-      await untilBroadcast(cluster, asked, `under ${transferee}, asked at ${asked}`);
+      await untilBroadcast(cluster, member, `under ${transferee}, asked at ${member}`);
     }
   });
 }

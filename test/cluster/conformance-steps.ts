@@ -41,12 +41,12 @@ export async function sampleUntil<T>(
 }
 
 export async function untilResponds(cluster: Cluster, node: string): Promise<unknown> {
-  let answer: unknown = null;
+  let response: unknown = null;
   await until(cluster, `${node} answers`, async () => {
-    answer = await nodeStatus(cluster, node, 500);
-    return answer !== null;
+    response = await nodeStatus(cluster, node, 500);
+    return response !== null;
   });
-  return answer;
+  return response;
 }
 
 export function untilBroadcast(cluster: Cluster, node: string, message: string): Promise<void> {

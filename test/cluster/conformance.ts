@@ -140,7 +140,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
 
     for (const method of pauseMethods) {
       scenario(
-        `pauses a node by ${method}: it lives, its kernel accepts, nobody answers until it is resumed`,
+        `pauses a node by ${method}: it stays up and accepts connections, but responds only once resumed`,
         async () => {
           const [node] = named(nodes);
           const before = await cluster.observe(node);
@@ -375,7 +375,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
       const [running, frozen, stopped, dead] = named(nodes);
       try {
-        await cluster.drive(hurt());
+        await cluster.drive(injectFaults());
         await cluster.drive(cluster.collect(directory));
         for (const node of nodes) {
           const lines = readFileSync(join(directory, node, 'trace.jsonl'), 'utf8')
@@ -397,7 +397,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         await cluster.drive(cluster.healAll());
       }
 
-      async function hurt(): Promise<void> {
+      async function injectFaults(): Promise<void> {
         expect(await nodeStatus(cluster, running, 2_000)).not.toBeNull();
         await cluster.pause(frozen, 'freezer');
         await cluster.pause(stopped, 'signal');

@@ -35,7 +35,7 @@ it.each([
 });
 
 it('begins with the first panic of Rust, however much follows it', () => {
-  const panic = (place: string, message: string) => `\nthread 'worker' (40) panicked at ${place}:\n${message}\n`;
+  const panic = (location: string, message: string) => `\nthread 'worker' (40) panicked at ${location}:\n${message}\n`;
   const later = `${'retrying\n'.repeat(10)}${panic('network.rs:143:18', 'channel closed')}`.repeat(50);
   expect(causeOf(`${panic('raft.rs:85:18', 'early eof')}${later}`)).toBe(
     "thread 'worker' panicked at raft.rs:85:18: early eof; thread 'worker' panicked at network.rs:143:18: channel closed",

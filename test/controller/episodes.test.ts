@@ -39,7 +39,7 @@ const history = [
   .sort((a, b) => a.time! - b.time!)
   .map((operation, index) => ({ ...operation, index }));
 
-it('tells overlapping faults, hard cases, and faults of systems without a leader', () => {
+it('reports overlapping faults, hard cases, and faults of systems without a leader', () => {
   expect(findEpisodes(history).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
     ['kill n4', '0 ok, 0 failed, 0 unknown', null],
     ['kill the leader n1', 'n2 elected in 0.5 s; n1 caught up in 0.3 s', 0.5e9],
@@ -49,7 +49,7 @@ it('tells overlapping faults, hard cases, and faults of systems without a leader
   ]);
 });
 
-it('tells the writes that a power cut has lost', () => {
+it('reports the writes that a power cut has lost', () => {
   const value = { fault: 'cut', description: 'n1 n2', hit: ['n1', 'n2'], effective: true };
   const evidence = [
     describeDiskLoss('n1', { lostWrites: 11, tornWrites: 1 }),
@@ -60,10 +60,10 @@ it('tells the writes that a power cut has lost', () => {
   expect(episode?.outcome).toMatch(/^n1 lost or tore 12 unsynced writes so far;/);
 });
 
-it('tells the same while the history grows, each episode once', () => {
+it('reports the same while the history grows, each episode once', () => {
   const feed = new EpisodeFeed();
-  const live = history.flatMap((_, index) => feed.take(history.slice(0, index + 1), { isComplete: false }));
-  expect(findEpisodes(history)).toMatchObject(live.sort((a, b) => a.startNs - b.startNs));
+  const streamed = history.flatMap((_, index) => feed.take(history.slice(0, index + 1), { isComplete: false }));
+  expect(findEpisodes(history)).toMatchObject(streamed.sort((a, b) => a.startNs - b.startNs));
   expect(feed.take(history, { isComplete: true })).toEqual([]);
 });
 

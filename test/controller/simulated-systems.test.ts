@@ -247,7 +247,7 @@ it('a swarm finds the bug in a naive store and shrinks it, and its run is replay
       '20',
       '--seed',
       '1',
-      // The search ends by itself. A budget that a busy machine could use up would make the result
+      // The search terminates. A budget that a busy machine could use up would make the result
       // depend on the load.
       '--shrink',
       '10m',

@@ -168,8 +168,8 @@ it("fails a run if a node's output shows a crash, and reports driver errors", ()
   const ofNemesis = [
     { f: 'driver-error', value: { node: 'n1', code: 'ECONNRESET', message: 'read ECONNRESET' } },
     { f: 'node-logs', value: { logs: 2, lines: 9, failing, unlisted: {} } },
-  ].map((operation, place) => {
-    const index = writeSkew.length + place;
+  ].map((operation, position) => {
+    const index = writeSkew.length + position;
     return { type: 'info', process: 'nemesis', index, time: index, ...operation } as Operation;
   });
   const { valid, checkers } = checkRun(options, [...writeSkew, ...ofNemesis]);

@@ -9,9 +9,9 @@ function run(example: string) {
 
 it('dinner: three guests agree', () => {
   const { status, stdout, stderr } = run('dinner/main.js');
-  const places = [...stdout.matchAll(/^Guest \d: we'll have dinner at (.+)!$/gm)].map(([, place]) => place);
-  expect(places, stderr).toHaveLength(3);
-  expect(new Set(places).size).toBe(1);
+  const venues = [...stdout.matchAll(/^Guest \d: we'll have dinner at (.+)!$/gm)].map(([, venue]) => venue);
+  expect(venues, stderr).toHaveLength(3);
+  expect(new Set(venues).size).toBe(1);
   expect(status).toBe(0);
 });
 

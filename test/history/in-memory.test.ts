@@ -42,7 +42,7 @@ it.each<[string, (history: api.HistoryInput) => api.CheckerResult, object[], boo
   ['a low counter', api.checkCounter, lowCounter, false],
   ['a stale list', api.checkListAppend, staleList, false],
   ['broadcasts against real time', api.checkTotalOrder, reversed, false],
-])('judges %s with or without indices, and leaves the input unchanged', (_, check, records, valid) => {
+])('checks %s with or without indices, and leaves the input unchanged', (_, check, records, valid) => {
   for (const history of [records, numbered(records)]) {
     const frozen = history.map((record) => Object.freeze(record));
     expect([check(frozen).valid, check(frozen.values()).valid]).toEqual([valid, valid]);

@@ -15,7 +15,7 @@ const target = `test/${namespace}`;
 const admin = new Kubectl(target);
 const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
 const project = join(directory, 'project');
-const patiently = { timeout: 600_000, interval: 1000 };
+const pollOptions = { timeout: 600_000, interval: 1000 };
 const small = '--nodes 3 --time-limit 2 --rate 50';
 const buggy = `${small} --bug lost-ack --nemesis partition:shape=isolate-leader:every=1:for=0.9`;
 let image = '';
@@ -83,7 +83,7 @@ afterEach(async () => {
   for (const name of ['nightly-runs', 'raft-chaos.failures.json']) {
     rmSync(join(project, name), { recursive: true, force: true });
   }
-  await expect.poll(() => kubectl('get jobs,pods --output=name'), { ...patiently, timeout: 90_000 }).toBe('');
+  await expect.poll(() => kubectl('get jobs,pods --output=name'), { ...pollOptions, timeout: 90_000 }).toBe('');
 });
 
 afterAll(async () => {
@@ -95,7 +95,7 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
   // Each shard gets two of the eight tests, with one batch each.
   const tests = JSON.stringify([{ concurrency: [3, 4, 5, 6, 7, 8, 9, 10] }]);
   const nightly = command(`nightly ${jobFlags(4)} ${buggy} --tests ${tests} --seeds 25 --seed 5 --json`);
-  await expect.poll(() => logOf(2), { ...patiently, interval: 300 }).toContain(' invalid');
+  await expect.poll(() => logOf(2), { ...pollOptions, interval: 300 }).toContain(' invalid');
   await kubectl(`delete pod ${shardSelector(2)}`);
 
   const { id, groups, warnings, missingShards } = await recordOf(nightly, 1);
@@ -125,7 +125,7 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
 it('a Job from --dry-run does not retry a shard with a bug, and is collected after it has ended', async () => {
   const { stdout } = await expectStatus(command(`run ${jobFlags(1)} ${buggy} --seeds 20 --seed 5 --dry-run`), 0);
   await admin.run(['apply', '--filename=-'], { input: stdout });
-  await expect.poll(() => kubectl('get job raft-chaos'), patiently).toMatch(/\bFailed\b/);
+  await expect.poll(() => kubectl('get job raft-chaos'), pollOptions).toMatch(/\bFailed\b/);
   expect((await kubectl('get pods --output=name')).trim().split('\n')).toHaveLength(1);
   const { groups } = await recordOf(command(`nightly collect raft-chaos --kubernetes ${target} --json`), 1);
   expect(groups).toHaveLength(1);
@@ -144,18 +144,18 @@ it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
   const swarm = command(`run ${jobFlags(1)} ${small} --seeds 1000000`);
   const podName = () =>
     kubectl('get pods --field-selector=status.phase=Running --output=jsonpath={.items[*].metadata.name}');
-  await expect.poll(() => logOf(1), patiently).toContain('1 test until');
+  await expect.poll(() => logOf(1), pollOptions).toContain('1 test until');
   const name = await podName();
   const input = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
   await admin.run(['create', `--raw=/api/v1/namespaces/${namespace}/pods/${name}/eviction`, '--filename=-'], { input });
-  await expect.poll(podName, patiently).not.toBeOneOf(['', name]);
+  await expect.poll(podName, pollOptions).not.toBeOneOf(['', name]);
   swarm.kill('SIGINT');
   await expectStatus(swarm, 2);
 });
 
 it('a deleted pod reports the bug that it has found, even if its retry never does', async () => {
   const nightly = command(`nightly ${jobFlags(1)} ${buggy} --budget 1h --seed 5 --json`);
-  await expect.poll(() => logOf(1), patiently).toContain(' invalid');
+  await expect.poll(() => logOf(1), pollOptions).toContain(' invalid');
   await kubectl(`delete pod ${shardSelector(1)}`);
   nightly.kill('SIGINT');
   expect((await recordOf(nightly, 1)).groups).toMatchObject([{ fingerprint: 'raft: lost-ack' }]);
@@ -167,19 +167,19 @@ it('names a module that the image lacks', async () => {
   expect(stderr).toContain('new.ts: there is no such file');
 });
 
-it('says that the image cannot be pulled', async () => {
+it('reports that the image cannot be pulled', async () => {
   const { stderr } = await expectStatus(command(`nightly ${jobFlags(1, `${image}-x`)} --pending-timeout 20`), 255);
   expect(stderr).toMatch(/no progress for 20 s: (ErrImagePull|ImagePullBackOff)/);
 });
 
-it('says that a pod cannot be scheduled', async () => {
+it('reports that a pod cannot be scheduled', async () => {
   const { stdout } = await expectStatus(command(`nightly ${jobFlags(1)} --dry-run`), 0);
   await admin.run(['apply', '--filename=-'], { input: stdout.replace('cpu: "1"', 'cpu: "9999"') });
   const collect = command(`nightly collect raft-chaos --kubernetes ${target} --pending-timeout 8`);
   expect((await expectStatus(collect, 255)).stderr).toMatch(/no progress.*Insufficient cpu/);
 });
 
-it('says that a quota refuses the pods', async () => {
+it('reports that a quota refuses the pods', async () => {
   await kubectl('create quota none --hard=pods=0');
   const { stderr } = await expectStatus(command(`nightly ${jobFlags(1)} --pending-timeout 8`), 255);
   await kubectl('delete quota none');

@@ -38,9 +38,9 @@ describe('the layout of a sequence diagram', () => {
       { kind: 'delivered', fromX: lifelines[0]?.x, fromY: rows[0]?.y, toX: lifelines[1]?.x, toY: rows[2]?.y },
       { kind: 'in-flight', fromX: lifelines[1]?.x, fromY: rows[3]?.y },
     ]);
-    const flying = arrows[1];
-    expect(flying?.toX).toBeLessThan(flying?.fromX ?? 0);
-    expect(flying?.toX).toBeGreaterThan(lifelines[0]?.x ?? 0);
+    const inFlight = arrows[1];
+    expect(inFlight?.toX).toBeLessThan(inFlight?.fromX ?? 0);
+    expect(inFlight?.toX).toBeGreaterThan(lifelines[0]?.x ?? 0);
   });
 
   it('ends the arrow of a lost message early', () => {
@@ -51,15 +51,15 @@ describe('the layout of a sequence diagram', () => {
   });
 
   it('draws messages that were sent before the path began, and duplicates', () => {
-    const flying = { passes: 0, holder: null, to: 1, down: false };
+    const inFlight = { passes: 0, holder: null, to: 1, down: false };
     const caught = { passes: 1, holder: 1, to: null, down: false };
-    const fromTop = layoutOf({ initial: flying, steps: [{ action: 'catch', state: caught }] });
+    const fromTop = layoutOf({ initial: inFlight, steps: [{ action: 'catch', state: caught }] });
     expect(fromTop.arrows).toMatchObject([{ kind: 'delivered', fromY: 34 }]);
     const again = layoutOf({
       initial: { passes: 0, holder: 0, to: null, down: false },
       steps: [
-        { action: 'throw', state: flying },
-        { action: 'catch', state: flying },
+        { action: 'throw', state: inFlight },
+        { action: 'catch', state: inFlight },
         { action: 'catch', state: caught },
       ],
     });

@@ -300,7 +300,7 @@ describe('triage', () => {
       past,
     );
 
-  it('reports the symptoms of a new bug as one failure, also on the next night', () => {
+  it('reports the symptoms of a new bug as one failure, also in the next nightly run', () => {
     const kinds = [['lost'], ['one-vote'], ['one-vote', 'election-safety'], ['election-safety'], ['no-recovery']];
     const first = nightlyOf(kinds);
     expect(first.groups).toMatchObject([{ fingerprint: 'redis: one-vote', kind: 'one-vote', failedRuns: 5 }]);
@@ -355,7 +355,7 @@ describe('triage', () => {
     expect(nightlyWith([valid, failed]).valid).toBe('unknown');
   });
 
-  it('counts the faults that took effect, and remembers them for seven nights', () => {
+  it('counts the faults that took effect, and remembers them for seven nightly runs', () => {
     const nightly = (effects: readonly boolean[], past: readonly PastNightly[] = []): NightlyRecord => {
       const faults = effects.map((effective) => ({
         nemesis: 'kill',

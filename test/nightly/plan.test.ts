@@ -92,7 +92,7 @@ describe('the default plan', () => {
     expect(plannedOf(await plan({ workload: 'set' }), 'workload')).toEqual(new Set(['set']));
   });
 
-  it('begins with what recent nights left out', async () => {
+  it('begins with what recent nightly runs left out', async () => {
     const pastRuns: PastNightly[] = [];
     const workloads: string[] = [];
     const nightly = passingNightly();

@@ -254,10 +254,10 @@ class BusyCluster {
 }
 
 /** Retries after every error except `stopped`. */
-async function untilDone<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
+async function untilDone<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await ask();
+      return await request();
     } catch (error) {
       if (!(error instanceof RaftError) || error.code === 'stopped') {
         throw error;

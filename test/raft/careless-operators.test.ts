@@ -95,7 +95,7 @@ it('requests that have timed out are not sent when the link heals', () =>
     link.connection?.close();
     await sleep(world.clock, 100);
     // This message shares its frame with requests that time out.
-    const patient = n2.broadcast(bytes('patient'), 20_000);
+    const pending = n2.broadcast(bytes('patient'), 20_000);
     const hasty = [
       n2.broadcast(bytes('old'), 300),
       n2.transferLeadership('n3', 300),
@@ -106,7 +106,7 @@ it('requests that have timed out are not sent when the link heals', () =>
     await n3.broadcast(bytes('new'));
 
     link.isCut = false;
-    await patient;
+    await pending;
     await n2.broadcast(bytes('last'));
     expect(await received(n1, 3)).toEqual(['new', 'patient', 'last']);
     expect([n1.status().leader, votersOf(n1)]).toEqual(['n1', [...founders, 'n4']]);

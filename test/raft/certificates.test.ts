@@ -10,12 +10,12 @@ import { needsOpenssl } from '../support/needs.ts';
 import { configs, eventually, started } from './rafts.ts';
 
 const openssl = needsOpenssl();
-const endings: (() => void)[] = [];
+const cleanups: (() => void)[] = [];
 
 const hourMs = 3_600_000;
 
 afterEach(() => {
-  for (const end of endings.splice(0)) {
+  for (const end of cleanups.splice(0)) {
     end();
   }
 });
@@ -36,14 +36,14 @@ function nodeWith(initial: TlsOptions) {
     (description, code) => void node.notices.push(`${code}: ${description}`),
   );
   const timer = setInterval(() => certificates.reload(() => node.tls), 10);
-  endings.push(() => clearInterval(timer));
+  cleanups.push(() => clearInterval(timer));
   return Object.assign(node, { network });
 }
 
 async function listening(network: Network, accept: (connection: Connection) => void): Promise<Listener> {
   const at = { host: '127.0.0.1', port: 0 };
   const listener = await toPromise<Listener>(realClock(), (done) => network.listen(at, accept, done));
-  endings.push(() => listener.close());
+  cleanups.push(() => listener.close());
   return listener;
 }
 
@@ -70,15 +70,15 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     const authority = makeAuthority();
     const a = nodeWith(authority.member('a'));
     const b = nodeWith(authority.member('b'));
-    const atB: { from: readonly string[] | null; heard: string; closed: boolean }[] = [];
+    const atB: { from: readonly string[] | null; received: string; closed: boolean }[] = [];
     const accept = (connection: Connection): void => {
-      const item = { from: null as readonly string[] | null, heard: '', closed: false };
+      const item = { from: null as readonly string[] | null, received: '', closed: false };
       atB.push(item);
       connection.observe({
         opened: () => {},
         received: (bytes) => {
           item.from = connection.peerNames;
-          item.heard += new TextDecoder().decode(bytes);
+          item.received += new TextDecoder().decode(bytes);
         },
         closed: () => {
           item.closed = true;
@@ -103,12 +103,12 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     };
 
     const first = await connect();
-    await until(() => atB[0]?.heard === 'hello');
+    await until(() => atB[0]?.received === 'hello');
     const before = [a, b].map(({ network }) => network.validity);
     [a.tls, b.tls] = [authority.member('new-a'), authority.member('new-b')];
     await until(() => [a, b].every(({ network }, index) => network.validity !== before[index]));
     const second = await connect();
-    await until(() => atB[1]?.heard === 'hello');
+    await until(() => atB[1]?.received === 'hello');
     expect(atB.map(({ from }) => from)).toEqual([['a'], ['new-a']]);
     expect([first, second].map(({ connection }) => connection.peerNames)).toEqual([['b'], ['new-b']]);
     expect(first.state.closed).toBe(false);
@@ -118,7 +118,7 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     first.connection.write(new TextEncoder().encode(' again'));
     b.aheadMs = 25 * hourMs;
     await until(() => first.state.closed && atB[0]?.closed === true);
-    expect(atB[0]?.heard).toBe('hello again');
+    expect(atB[0]?.received).toBe('hello again');
     expect([second.state.closed, atB[1]?.closed]).toEqual([false, false]);
   });
 
@@ -134,7 +134,7 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     const written: number[] = [];
     let open: Connection | null = null;
     let hasEnded = false;
-    endings.push(() => {
+    cleanups.push(() => {
       hasEnded = true;
     });
     const connect = (): void => {

@@ -70,17 +70,17 @@ describe('a follower that is stopped', () => {
 
 describe('onLeaderChange', () => {
   it('gets each change, with the term', async () => {
-    const heard: string[] = [];
+    const received: string[] = [];
     const all = await configs(2, (index) =>
-      index === 0 ? { onLeaderChange: ({ term, leader }) => void heard.push(`${leader} in ${term}`) } : {},
+      index === 0 ? { onLeaderChange: ({ term, leader }) => void received.push(`${leader} in ${term}`) } : {},
     );
     const [first] = (await started(all)) as [Raft];
     for (const to of ['n1', 'n2', 'n1']) {
       await first.transferLeadership(to);
       const now = `${to} in ${first.status().term}`;
-      await eventually(() => heard.at(-1) === now);
+      await eventually(() => received.at(-1) === now);
     }
-    expect(new Set(heard.filter((description) => !description.startsWith('null'))).size).toBeGreaterThanOrEqual(3);
+    expect(new Set(received.filter((description) => !description.startsWith('null'))).size).toBeGreaterThanOrEqual(3);
   });
 });
 

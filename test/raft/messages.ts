@@ -96,12 +96,12 @@ const reply: fc.Arbitrary<RequestReply> = fc.oneof(
   }),
 );
 
-const ask = { term: number, lastLogIndex: number, lastLogTerm: number };
+const voteRequest = { term: number, lastLogIndex: number, lastLogTerm: number };
 
 export const messages: Table<Message> = {
-  'request-prevote': fc.record({ kind: is('request-prevote'), ...ask }),
+  'request-prevote': fc.record({ kind: is('request-prevote'), ...voteRequest }),
   prevote: fc.record({ kind: is('prevote'), term: number, granted: fc.boolean() }),
-  'request-vote': fc.record({ kind: is('request-vote'), ...ask, transfer: fc.boolean() }),
+  'request-vote': fc.record({ kind: is('request-vote'), ...voteRequest, transfer: fc.boolean() }),
   vote: fc.record({ kind: is('vote'), term: number, granted: fc.boolean() }),
   'append-entries': fc.record({
     kind: is('append-entries'),

@@ -80,7 +80,7 @@ export class Nodes {
   }
 
   /** Sends these frames to each node from a separate host. */
-  async say(to: readonly string[], frames: (to: string) => readonly Frame[]): Promise<void> {
+  async send(to: readonly string[], frames: (to: string) => readonly Frame[]): Promise<void> {
     const { network } = this.world.host(`elsewhere ${++this.#probes}`).start();
     for (const node of to) {
       const connection = network.connect(

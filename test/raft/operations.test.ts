@@ -155,7 +155,7 @@ describe('a user callback that throws', () => {
     ],
     ['snapshot', { snapshot: () => fail({ position: 3 }) as never }, 'take a snapshot after the message at position'],
     ['snapshot of nothing', { snapshot: () => undefined as never }, 'it must return a Uint8Array'],
-  ])('%s stops the node and says where', async (_, change, message) => {
+  ])('%s stops the node and reports where', async (_, change, message) => {
     const failures: (Error & { code?: string; remedy?: string })[] = [];
     const stateMachine = { ...recorder().machine, ...change };
     const compaction = { snapshotEvery: 4, keptEntries: 0 };

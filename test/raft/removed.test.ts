@@ -31,7 +31,7 @@ it('a removed node reports that in its status, in a notice and to its clients', 
   expect(third.status().isRemoved).toBe(false);
 });
 
-it('a node that has lost its directory is told why its old name is rejected', { tags: 'slow' }, async () => {
+it('a node that has lost its directory learns why its old name is rejected', { tags: 'slow' }, async () => {
   const { all, rafts, notices } = await withoutThird();
   const [first, , third] = rafts;
   await third.stop();

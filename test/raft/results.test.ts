@@ -4,7 +4,7 @@ import { LocalApplication } from '../../src/raft/local-application.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { bytes, configs, started } from './rafts.ts';
 
-/** Adds up numbers, and says what the sum was and is. */
+/** Adds up numbers, and reports what the sum was and is. */
 function adder(): StateMachine<{ readonly was: number; readonly is: number }> {
   let sum = 0;
   return {

@@ -88,8 +88,8 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
 
   for (const name of Object.keys(PAGES) as (keyof typeof PAGES)[]) {
     it.each([1280, 390])(`opens (${name}) without errors at a width of %d pixels`, async (width) => {
-      const { page, errors: troubles } = await open(name, width);
-      expect(troubles).toEqual([]);
+      const { page, errors: problems } = await open(name, width);
+      expect(problems).toEqual([]);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     });
   }

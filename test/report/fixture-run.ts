@@ -227,7 +227,7 @@ function history(random: Random, perSecond: number, durationS: number): Operatio
     const message = `m-${at}`;
     const f = isRead ? 'deliveries' : 'broadcast';
     const base = { process: slot.id, f, node };
-    const { type, latencyNs, code } = ending(random, time / SECOND / (durationS / 30), node);
+    const { type, latencyNs, code } = drawCompletion(random, time / SECOND / (durationS / 30), node);
     written.push({ time, operation: { ...base, type: 'invoke', ...(isRead ? {} : { value: message }) } });
     if (type === 'ok') {
       position++;
@@ -248,7 +248,7 @@ function history(random: Random, perSecond: number, durationS: number): Operatio
   return written.map(({ time, operation }, index) => ({ index, time, ...operation }));
 }
 
-interface Ending {
+interface Completion {
   readonly type: 'ok' | 'fail' | 'info';
   readonly latencyNs: number;
   readonly code: string | null;
@@ -258,7 +258,7 @@ interface Ending {
  * The result of an operation. It succeeds quickly unless its node is cut off, dead or paused at
  * that time.
  */
-function ending(random: Random, atS: number, node: string): Ending {
+function drawCompletion(random: Random, atS: number, node: string): Completion {
   const usual = Math.round(2e6 * (1 + 4 * random.fraction() ** 6));
   const cutOff = atS > 4 && atS < 9.2 && (node === 'n1' || node === 'n2');
   const dead = atS > 8 && atS < 11.5 && node === 'n3';

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { needsDocker } from '../support/needs.ts';
-import { failingNight, failingRun, passwordVariable, withLeakyProject } from './leaky-project.ts';
+import { failingNightlyRun, failingRun, passwordVariable, withLeakyProject } from './leaky-project.ts';
 
 it.skipIf(!(await needsDocker()))('keeps secrets out of all that Docker runs write', { timeout: 600_000 }, () =>
   withLeakyProject('docker', async (project) => {
@@ -10,6 +10,6 @@ it.skipIf(!(await needsDocker()))('keeps secrets out of all that Docker runs wri
     const replayed = await project.cli(1, ['replay', folder], passwordVariable);
     expect(replayed.stdout).toContain('reproduced: 1 of 1');
     await project.cli(1, ['shrink', folder, '--budget', '2']);
-    await failingNight(project, 60);
+    await failingNightlyRun(project, 60);
   }),
 );

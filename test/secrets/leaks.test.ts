@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { shellSplit } from '../../src/base/escape.ts';
 import { needsPostgres } from '../support/needs.ts';
 import {
-  failingNight,
+  failingNightlyRun,
   failingRun,
   leaksIn,
   passwordFlag,
@@ -54,8 +54,8 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
 
   it('stay out of nightly runs and issues, and the failure is retested', () =>
     withLeakyProject('sim', async (project) => {
-      expect(await failingNight(project, 130)).toMatch(/"shrunk": ?"runs/);
-      expect(await failingNight(project, 40)).toMatch(/"test": ?"known failure/);
+      expect(await failingNightlyRun(project, 130)).toMatch(/"shrunk": ?"runs/);
+      expect(await failingNightlyRun(project, 40)).toMatch(/"test": ?"known failure/);
     }));
 
   it("stay out of a Job's manifest, which refers to a Secret", () =>

@@ -72,7 +72,7 @@ export async function failingRun({ cli }: Project): Promise<{ readonly folder: s
 }
 
 /** Runs a nightly run, and reports its failures as issues. Resolves to its `nightly.json`. */
-export async function failingNight({ cli, folder }: Project, budgetSeconds: number): Promise<string> {
+export async function failingNightlyRun({ cli, folder }: Project, budgetSeconds: number): Promise<string> {
   await cli(1, ['nightly', '--seeds', '1', '--budget', String(budgetSeconds), ...passwordFlag]);
   const nights = readdirSync(join(folder, 'nightly-runs')).filter((name) => /^\d/.test(name));
   const night = join(folder, 'nightly-runs', nights.sort().at(-1)!);

@@ -14,7 +14,7 @@ import system from '../../systems/maelstrom.ts';
 import { freePort, writeFiles } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 
-const patience = { timeout: 20_000 };
+const pollOptions = { timeout: 20_000 };
 const fixture = (name: string) => [process.execPath, join(root, 'test/verdicts/accuracy/maelstrom', name)];
 
 function temporaryFolder(): string {
@@ -53,7 +53,7 @@ async function bridges(command: readonly string[], names: readonly string[]) {
       });
       return child;
     };
-    const ready = () => expect.poll(async () => system.ready?.node?.(node as never, cluster), patience).toBe(null);
+    const ready = () => expect.poll(async () => system.ready?.node?.(node as never, cluster), pollOptions).toBe(null);
     return { node, start, ready, dataFolder };
   };
   const [first, ...others] = await Promise.all(names.map(create));
@@ -79,9 +79,9 @@ describe('the bridge', () => {
     }
     await Promise.all([first.ready(), last.ready()]);
     await (await openBroadcast(first.node, cluster)).add(7);
-    await expect.poll((await openBroadcast(last.node, cluster)).read, patience).toEqual([7]);
+    await expect.poll((await openBroadcast(last.node, cluster)).read, pollOptions).toEqual([7]);
     await expect
-      .poll(() => readFileSync(join(last.dataFolder, 'trace.jsonl'), 'utf8'), patience)
+      .poll(() => readFileSync(join(last.dataFolder, 'trace.jsonl'), 'utf8'), pollOptions)
       .toMatch(/"event":"receive".*"from":"n1","to":"n2".*gossip/);
   });
 
@@ -106,7 +106,7 @@ describe('the bridge', () => {
     expect([code, stderr]).toEqual([status, expect.stringContaining(message)]);
   });
 
-  it('tells ids apart that differ only beyond 53 bits', { tags: 'slow' }, async () => {
+  it('distinguishes ids that differ only beyond 53 bits', { tags: 'slow' }, async () => {
     const script = `while read line; do
       n=$(echo "$line" | sed 's/.*"msg_id":\\([0-9]*\\).*/\\1/'); src=$(echo "$line" | cut -d'"' -f4); type=$(echo "$line" | cut -d'"' -f14)
       echo '{"src":"n1","dest":"'$src'","body":{"type":"'$type'_ok","in_reply_to":'$n',"id":900719925474099200'$n'}}'; done`;
@@ -132,7 +132,7 @@ describe('the bridge', () => {
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
     peer.kill('SIGCONT');
-    await expect.poll((await openBroadcast(last.node, cluster)).read, patience).toEqual(sent);
+    await expect.poll((await openBroadcast(last.node, cluster)).read, pollOptions).toEqual(sent);
   });
 
   it('repeats init and topology after a restart', { tags: 'slow' }, async () => {
@@ -146,7 +146,7 @@ describe('the bridge', () => {
     first.start();
     await first.ready();
     await client.add(7);
-    await expect.poll((await openBroadcast(last.node, cluster)).read, patience).toEqual([7]);
+    await expect.poll((await openBroadcast(last.node, cluster)).read, pollOptions).toEqual([7]);
   });
 });
 
@@ -169,7 +169,7 @@ describe('the clients', () => {
   });
 });
 
-it('has separate stores, which create a key in a cas only if asked', () => {
+it('has separate stores, which create a key in a cas only on request', () => {
   const services = new Services();
   const cas = { type: 'cas', key: 'x', from: [1], to: [1] };
   expect(services.handle('seq-kv', cas)).toMatchObject({ code: 20 });

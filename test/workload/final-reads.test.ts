@@ -3,7 +3,7 @@ import { realClock } from '../../src/base/real/clock.ts';
 import { readAll, readAt } from '../../src/workload/final-reads.ts';
 import type { Perform } from '../../src/workload/workload.ts';
 
-it('says which final read it has to retry, and why', async () => {
+it('reports which final read it has to retry, and why', async () => {
   const waits: string[] = [];
   const error = { code: 'timeout', message: 'no response' };
   const perform: Perform = async (node) =>

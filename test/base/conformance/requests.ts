@@ -66,7 +66,7 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       const numbers = Array.from({ length: 40 }, (_, i) => i);
       for (let round = 0; round < 2; round++) {
         const responses = await Promise.all(numbers.map((i) => use.call(address, { method: 'GET', path: `/${i}` })));
-        expect(responses.map((answer) => answer.body)).toEqual(numbers);
+        expect(responses.map((response) => response.body)).toEqual(numbers);
       }
     });
 

@@ -12,13 +12,13 @@ let root = '';
 const children = new Set<ChildProcess>();
 
 /** A process that tries to acquire the lock, and the result that it reported. */
-async function holder(directory: string): Promise<{ child: ChildProcess; said: string }> {
+async function holder(directory: string): Promise<{ child: ChildProcess; output: string }> {
   const child = spawn(process.execPath, [join(import.meta.dirname, 'lock-holder.mjs'), root, directory], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   children.add(child);
-  const [said] = (await once(createInterface({ input: child.stdout }), 'line')) as [string];
-  return { child, said };
+  const [output] = (await once(createInterface({ input: child.stdout }), 'line')) as [string];
+  return { child, output };
 }
 
 async function killed(child: ChildProcess): Promise<void> {
@@ -34,13 +34,13 @@ const longPath = `${'a-long-name/'.repeat(12)}data`;
 
 function testExclusion(directory: string): void {
   it('is exclusive, and free as soon as its holder is killed', async () => {
-    let { child, said } = await holder(directory);
-    expect(said).toBe('locked');
+    let { child, output } = await holder(directory);
+    expect(output).toBe('locked');
     for (let round = 0; round < rounds; round++) {
-      expect((await holder(directory)).said).toBe('directory-in-use');
+      expect((await holder(directory)).output).toBe('directory-in-use');
       await killed(child);
-      ({ child, said } = await holder(directory));
-      expect(said).toBe('locked');
+      ({ child, output } = await holder(directory));
+      expect(output).toBe('locked');
     }
     // Only one lock file is left.
     expect(readdirSync(join(root, directory))).toEqual([`lock-${rounds + 1}`]);
@@ -81,16 +81,16 @@ describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }
     cpSync(join(root, directory), join(root, 'copy'), { recursive: true });
     expect(readdirSync(join(root, 'copy'))).toEqual(['lock-2']);
     for (const each of [directory, 'copy']) {
-      expect((await holder(each)).said).toBe('locked');
+      expect((await holder(each)).output).toBe('locked');
     }
   });
 
   it('goes to exactly one concurrent contender after release', async () => {
     let { child } = await holder(directory);
     for (let round = 0; round < rounds; round++) {
-      const starters = Array.from({ length: 5 }, () => holder(directory));
+      const contenders = Array.from({ length: 5 }, () => holder(directory));
       const freed = released(child);
-      const holders = (await Promise.all(starters)).filter(({ said }) => said === 'locked');
+      const holders = (await Promise.all(contenders)).filter(({ output }) => output === 'locked');
       await freed;
       expect(holders.length).toBeLessThanOrEqual(1);
       child = holders[0]?.child ?? (await holder(directory)).child;
@@ -101,23 +101,23 @@ describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }
     const { child } = await holder(directory);
     rmSync(join(root, directory), { recursive: true });
     mkdirSync(join(root, directory));
-    expect((await holder(directory)).said).toBe('locked');
+    expect((await holder(directory)).output).toBe('locked');
     await released(child);
-    expect((await holder(directory)).said).toBe('directory-in-use');
+    expect((await holder(directory)).output).toBe('directory-in-use');
   });
 
   it('stays with a paused process', async () => {
     const { child } = await holder(directory);
     child.kill('SIGSTOP');
-    expect((await holder(directory)).said).toBe('directory-in-use');
+    expect((await holder(directory)).output).toBe('directory-in-use');
   });
 
   it('goes to exactly one of several processes that find the holder dead', async () => {
     for (let round = 0; round < rounds; round++) {
-      const starters = await Promise.all(Array.from({ length: 6 }, () => holder(directory)));
-      const words = starters.map(({ said }) => said);
-      expect(words.toSorted()).toEqual([...new Array<string>(5).fill('directory-in-use'), 'locked']);
-      await Promise.all(starters.map(({ child }) => killed(child)));
+      const contenders = await Promise.all(Array.from({ length: 6 }, () => holder(directory)));
+      const outputs = contenders.map(({ output }) => output);
+      expect(outputs.toSorted()).toEqual([...new Array<string>(5).fill('directory-in-use'), 'locked']);
+      await Promise.all(contenders.map(({ child }) => killed(child)));
     }
   });
 });

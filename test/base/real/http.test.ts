@@ -164,7 +164,7 @@ describe('httpRequestClient', () => {
 
 describe('httpRequestServer', () => {
   /** The server's response to raw bytes, and the requests that reached its handler. */
-  async function sendRaw(raw: string): Promise<{ answer: string; handled: ApiRequest[] }> {
+  async function sendRaw(raw: string): Promise<{ reply: string; handled: ApiRequest[] }> {
     const handled: ApiRequest[] = [];
     const { address, close } = await toPromise<{ address: Address; close(): void }>(clock, (done) => {
       const handler = (request: ApiRequest, respond: (response: { status: number; body: unknown }) => void): void => {
@@ -186,13 +186,13 @@ describe('httpRequestServer', () => {
       });
       socket.on('close', () => resolve(text));
     });
-    return { answer: reply, handled };
+    return { reply, handled };
   }
   const post = (body: string | Buffer): string =>
     `POST /x HTTP/1.1\r\nhost: n\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
 
   it('accepts a request without a JSON content type, as curl sends it', async () => {
-    const { answer: reply, handled } = await sendRaw(post('{"message":"hello"}'));
+    const { reply, handled } = await sendRaw(post('{"message":"hello"}'));
     expect(reply).toContain('200 OK');
     expect(handled).toEqual([{ method: 'POST', path: '/x', body: { message: 'hello' } }]);
   });
@@ -202,7 +202,7 @@ describe('httpRequestServer', () => {
     ['a method it does not know', 'DELETE /x HTTP/1.1\r\nhost: n\r\n\r\n', 405, 'bad-method'],
     ['a body that is announced as too large', post('x'.repeat(1_100_000)), 413, 'too-large'],
   ])('rejects %s with a definite error', async (_title, raw, status, code) => {
-    const { answer: reply, handled } = await sendRaw(raw);
+    const { reply, handled } = await sendRaw(raw);
     expect(reply).toContain(`HTTP/1.1 ${status}`);
     expect(reply).toMatch(new RegExp(`"error":\\{"code":"${code}","message":".*","definite":true\\}`));
     expect(handled).toEqual([]);

@@ -89,7 +89,7 @@ describe('there is no false positive', () => {
     expect(checkListAppend(history, untimed).valid).toBe(true);
   });
 
-  it('does not check keys without a final read, and says so', () => {
+  it('does not check keys without a final read, and reports it', () => {
     const { valid, reason } = checkListAppend(run(load, ['3:ry12']), untimed);
     expect(valid).toBe(true);
     expect(reason).toMatchSnapshot();

@@ -111,8 +111,8 @@ property(
     if (result.valid === false) {
       expect(isSerializable(history, false), format(history, result)).toBe(false);
     } else {
-      const places = history.flatMap(({ type }, index) => (type === 'invoke' ? [index] : []));
-      for (const index of places) {
+      const positions = history.flatMap(({ type }, index) => (type === 'invoke' ? [index] : []));
+      for (const index of positions) {
         expect(isSerializable(withOneReader(history, index), false), format(history, result)).toBe(true);
       }
     }

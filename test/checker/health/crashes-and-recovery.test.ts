@@ -117,7 +117,7 @@ test('the first sentence quotes an error shared by all unresponsive nodes', () =
   const node = (error: string) => ({ error, output: 'ready' });
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: null, n2: null, n3: null } };
   const firstWith = (...errors: readonly string[]): string | undefined => {
-    const silent = Object.fromEntries(errors.map((error, place) => [`n${place + 1}`, node(error)]));
+    const silent = Object.fromEntries(errors.map((error, index) => [`n${index + 1}`, node(error)]));
     return checkRecovery(nemesis('recovery', { ...value, silent })).reason;
   };
   const failure = 'n1, n2, n3 did not complete an operation within 30 s after all faults were healed';

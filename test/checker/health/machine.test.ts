@@ -19,9 +19,9 @@ const starved: MachineLoadValue = { ...idleLoad, timersLateMs: { controller: 900
 
 /** Records one measurement from `loads` per second. */
 function measured(script: NemesisScript, fromSecond: number, loads: readonly MachineLoadValue[]): NemesisScript {
-  loads.forEach((value, place) => {
-    script.at(fromSecond + place).record({ process: 'nemesis', type: 'invoke', f: 'machine-load' });
-    script.at(fromSecond + place + 1).record({ process: 'nemesis', type: 'info', f: 'machine-load', value });
+  loads.forEach((value, index) => {
+    script.at(fromSecond + index).record({ process: 'nemesis', type: 'invoke', f: 'machine-load' });
+    script.at(fromSecond + index + 1).record({ process: 'nemesis', type: 'info', f: 'machine-load', value });
   });
   return script;
 }
@@ -42,8 +42,8 @@ describe('machine load', () => {
     ['nodes waited for a CPU for up to 0.8 s (n3)', { processorWaitMs: { n1: 10, n3: 800 } }],
     ['small writes to the disk took up to 1.4 s (n1)', { diskWriteMs: { n1: 1400 } }],
     ['timers were up to 3.0 s late (controller)', { timersLateMs: { controller: 3000, n1: 20 } }],
-  ])('detects other delays: %s', (words, delays) => {
-    expect(loadOf(measured(new NemesisScript(), 0, [{ ...idleLoad, ...delays }])).describe()).toContain(words);
+  ])('detects other delays: %s', (message, delays) => {
+    expect(loadOf(measured(new NemesisScript(), 0, [{ ...idleLoad, ...delays }])).describe()).toContain(message);
   });
 
   test('ignores tolerated and unmeasured delays', () => {

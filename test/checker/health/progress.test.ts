@@ -82,7 +82,7 @@ describe('no-progress', () => {
     test('may not start forever', () => expect(verdict(13, 1000)).toBe(false));
   });
 
-  test('operations that succeeded after the outage are not said to have failed', () => {
+  test('operations that succeeded after the outage are not reported as failed', () => {
     const script = new NemesisScript().success();
     for (const process of ['n2', 'n3', 'n4'].map((node) => script.begin('broadcast', node))) {
       script

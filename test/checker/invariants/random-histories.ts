@@ -141,15 +141,15 @@ export function sequential(
   ...operations: readonly (readonly [
     process: number,
     f: string,
-    asked: unknown,
-    answered: unknown,
+    input: unknown,
+    output: unknown,
     key?: string | number | undefined,
   ])[]
 ): Operation[] {
   return script(
-    ...operations.flatMap(([process, f, asked, answered, key]) => [
-      ['invoke', process, f, asked, key] as const,
-      ['ok', process, f, answered, key] as const,
+    ...operations.flatMap(([process, f, input, output, key]) => [
+      ['invoke', process, f, input, key] as const,
+      ['ok', process, f, output, key] as const,
     ]),
   );
 }

@@ -28,14 +28,14 @@ it.each([
   [[true, 'info', false], 'unknown'],
   [[true, true], 'unknown'],
   [[false, false, false], 'unknown'],
-] as const)('judges the takes %j of two units as %s', (takes, valid) => {
+] as const)('checks the takes %j of two units as %s', (takes, valid) => {
   expect(checkStock(historyOf(takes)).valid).toBe(valid);
 });
 
 it.each([
   [['info', 'info'], 'unknown'],
   [['info', false], true],
-] as const)('judges the final takes %j as %s', (finalTakes, valid) => {
+] as const)('checks the final takes %j as %s', (finalTakes, valid) => {
   const recovery: Operation = { index: 0, type: 'invoke', process: 'nemesis', f: 'recovery' };
   const history = historyOf([true, true, false, ...finalTakes]).toSpliced(8, 0, recovery);
   expect(checkStock(history.map((operation, index) => ({ ...operation, index }))).valid).toBe(valid);

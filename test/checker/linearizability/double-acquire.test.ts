@@ -10,14 +10,14 @@ function randomLock(random: Random, isNamed: boolean): Operation[] {
     const index = history.length;
     history.push({ index, time: index * 1e9, node: 'n1', key: 'k', ...operation });
   };
-  const clients = Array.from({ length: 4 }, (_, process) => ({ process, owner: 0, underWay: '', holds: false }));
+  const clients = Array.from({ length: 4 }, (_, process) => ({ process, owner: 0, pending: '', holds: false }));
   let owners = 0;
   for (let turn = 0; turn < 40; turn++) {
     const client = random.pick(clients);
-    const { process, underWay: pending } = client;
+    const { process, pending } = client;
     const isHeld = clients.some(({ holds }) => holds);
     if (pending === '') {
-      client.underWay = client.holds ? 'release' : 'acquire';
+      client.pending = client.holds ? 'release' : 'acquire';
       if (!client.holds) {
         client.owner = ++owners;
       }
@@ -25,12 +25,12 @@ function randomLock(random: Random, isNamed: boolean): Operation[] {
       continue;
     } else {
       client.holds = pending === 'acquire';
-      client.underWay = '';
+      client.pending = '';
     }
     const isUnknown = pending === 'release' && random.integer(0, 5) === 0;
     const outcome = isUnknown ? 'info' : 'ok';
     const type = pending === '' ? 'invoke' : outcome;
-    record({ process, type, f: pending || client.underWay, value: isNamed ? `owner-${client.owner}` : null });
+    record({ process, type, f: pending || client.pending, value: isNamed ? `owner-${client.owner}` : null });
     if (isUnknown) {
       client.process += clients.length;
     }

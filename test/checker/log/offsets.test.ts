@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { checkOffsets } from '../../../src/checker/index.ts';
 
-it('refuses a poll that asks for offsets, instead of blaming the system for going there', () => {
+it('refuses a poll that requests offsets, instead of blaming the system for going there', () => {
   const history = [
     { process: 0, type: 'invoke', f: 'poll', value: [['poll', { k: 0 }]] },
     { process: 0, type: 'ok', f: 'poll', value: [['poll', {}]] },

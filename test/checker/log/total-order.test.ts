@@ -78,7 +78,7 @@ describe('lost', () => {
     ]);
   });
 
-  test('one node has another message in its place', () => {
+  test('one node has another message at its position', () => {
     const script = fourMessages();
     const good = script.read('n1', ['a', 'b', 'c', 'd']);
     const bad = script.read('n2', ['a', 'c', 'd']);

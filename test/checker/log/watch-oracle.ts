@@ -34,7 +34,7 @@ class Store {
       .filter(({ invocation, outcome }) => invocation.f === 'compact' && outcome !== 'fail')
       .map(({ invocation, began }) => ({ revision: invocation.value as number, began }));
 
-    // Responses without a subscription are refused, not judged, so none are generated.
+    // Responses without a subscription are refused, not checked, so none are generated.
     const subscriptions = new Map<Operation['process'], Subscription>();
     for (const call of calls) {
       const { f, process, value } = call.invocation;

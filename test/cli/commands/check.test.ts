@@ -62,7 +62,7 @@ it.each([
   ['\n\n  \n', 'The history is empty'],
   ['{"type":"invoke","process":0,"f":"read"}', 'contains only invocations'],
   ['{"type":"info","process":"nemesis","f":"start"}', 'only nemesis operations'],
-])('says why there is nothing to check in %j', async (text, reason) => {
+])('reports why there is nothing to check in %j', async (text, reason) => {
   const { status, stdout } = await check(text);
   expect(stdout).toContain(reason);
   expect(status).toBe(2);

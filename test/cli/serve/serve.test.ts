@@ -124,7 +124,7 @@ describe('served files', () => {
     ['another host', { host: 'evil.example:7240' }, 'bad-host'],
     ['another page', { origin: 'http://evil.example' }, 'bad-origin'],
     ['the page of a run', { origin: 'null' }, 'bad-origin'],
-  ])('answers nothing to %s', async (_title, headers: Record<string, string>, code) => {
+  ])('serves nothing to %s', async (_title, headers: Record<string, string>, code) => {
     for (const path of ['', `${valid}/report.html`]) {
       const reply = await get(server.url + path, headers);
       expect(reply.status).toBe(403);
@@ -233,7 +233,7 @@ describe.skipIf(chromiumPath === false)('in a browser', { tags: 'slow' }, () => 
     const page = await open(`${valid}/report.html`);
     expect(await page.evaluate('raftChaos.charts.latency !== undefined')).toBe(true);
     expect(await page.evaluate('self.origin')).toBe('null');
-    const asked = `fetch('${server.url}').then(() => 'read', () => 'refused')`;
-    expect(await page.evaluate(asked)).toBe('refused');
+    const script = `fetch('${server.url}').then(() => 'read', () => 'refused')`;
+    expect(await page.evaluate(script)).toBe('refused');
   });
 });

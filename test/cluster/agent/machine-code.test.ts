@@ -70,11 +70,11 @@ buffer: .fill 80, 1, 0
 });
 
 describe.skipIf(!needsProgram('qemu-aarch64', '--version'))('the launcher for arm64, as an emulator runs it', () => {
-  const launch = (bytes: Buffer, ...words: readonly string[]) => {
+  const launch = (bytes: Buffer, ...args: readonly string[]) => {
     const path = join(made, 'launch');
     writeFileSync(path, bytes, { mode: 0o755 });
     const env = { PATHS: '/', PATH: `/nowhere:${process.env['PATH']}`, WORD: 'kept' };
-    const { status, stdout } = spawnSync('qemu-aarch64', [path, ...words], { env, encoding: 'utf8' });
+    const { status, stdout } = spawnSync('qemu-aarch64', [path, ...args], { env, encoding: 'utf8' });
     rmSync(path);
     return [status, stdout];
   };

@@ -29,12 +29,12 @@ describe('forwarded ports', () => {
   beforeAll(async () => {
     // A server that responds only after its client has closed its side of the connection.
     server = createServer({ allowHalfOpen: true }, (socket) => {
-      let heard = 'heard ';
+      let received = 'heard ';
       socket.setEncoding('utf8').on('error', () => undefined);
       socket.on('data', (piece) => {
-        heard += piece;
+        received += piece;
       });
-      socket.on('end', () => socket.end(heard));
+      socket.on('end', () => socket.end(received));
     });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');

@@ -27,11 +27,11 @@ function createCluster(
   runId: string,
   environment: NodeJS.ProcessEnv = {},
   program = builtFolder,
-  told: (line: string) => void = log,
+  onProgress: (line: string) => void = log,
 ): Cluster {
   return new DockerCluster(
     { runId, nodes, seed: 7 },
-    { log: told, environment: { ...process.env, ...environment }, system: raftSystem(program) },
+    { log: onProgress, environment: { ...process.env, ...environment }, system: raftSystem(program) },
   );
 }
 
@@ -102,8 +102,8 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
     });
 
     it('elects another leader when the leader is cut off, and works again after the heal', async () => {
-      const leaderOf = async (asked: readonly string[]) => {
-        for (const node of asked) {
+      const leaderOf = async (candidates: readonly string[]) => {
+        for (const node of candidates) {
           const status = (await call(cluster, node, { method: 'GET', path: '/status' })).body as StatusResponse;
           if (status.role === 'leader') {
             return node;
@@ -260,12 +260,12 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
 
     it('reports the output of a node that exits at once, and still collects it', { tags: 'slow' }, async () => {
       const runId = newRunId();
-      const said: string[] = [];
+      const logLines: string[] = [];
       const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-test-'));
       try {
         await cp(builtFolder, join(directory, 'dist'), { recursive: true });
         await writeFile(join(directory, 'dist/node/program/main.js'), "console.log('no such disk'); process.exit(3);");
-        const cluster = createCluster(runId, {}, join(directory, 'dist'), (line) => said.push(line));
+        const cluster = createCluster(runId, {}, join(directory, 'dist'), (line) => logLines.push(line));
         const error = (await cluster.start().catch((thrown: unknown) => thrown)) as ChaosError;
         expect(error).toMatchObject({ code: 'node-not-up', message: expect.stringContaining('no such disk') });
         // The first node that exited. The others may not have written anything yet.
@@ -276,7 +276,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
         expect(await leftovers(docker, runId)).toEqual([]);
       } finally {
         await rm(directory, { recursive: true });
-        const broken = said.map((line) => /^building the image (\S+)/.exec(line)?.[1] ?? '');
+        const broken = logLines.map((line) => /^building the image (\S+)/.exec(line)?.[1] ?? '');
         for (const reference of broken) {
           await docker.getImage(reference).remove({ force: true });
         }

@@ -18,7 +18,7 @@ let cluster: Cluster;
 
 const crashOf = (node: string) =>
   until(`a crash of ${node}`, 10_000, async () => crashes.find((crash) => crash.node === node) ?? null);
-const answers = (node: string) => until(`${node} answers`, 20_000, () => nodeStatus(cluster, node, 500));
+const untilResponsive = (node: string) => until(`${node} answers`, 20_000, () => nodeStatus(cluster, node, 500));
 
 /** Pauses, kills and crashes that are specific to Docker. The conformance suite has the others. */
 describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
@@ -74,7 +74,7 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
     expect((await cluster.observe('n2')).detail).toBe(`exited with ${exitCode}`);
     await cluster.healAll();
     expect((await cluster.observe('n2')).state).toBe('running');
-    await answers('n2');
+    await untilResponsive('n2');
     expect(crashes).toHaveLength(1);
   });
 
@@ -83,7 +83,7 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
     await killContainer(runId, 'n3');
     expect(await crashOf('n3')).toMatchObject({ cause: 'operator' });
     await cluster.healAll();
-    await answers('n3');
+    await untilResponsive('n3');
     expect(crashes).toHaveLength(1);
   });
 
@@ -121,7 +121,7 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
         detail === 'exited with 137' ? [] : [detail],
       );
       await cluster.restart('n1');
-      await answers('n1');
+      await untilResponsive('n1');
     }
   });
 

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { retryUntil } from '../../../src/cluster/docker/retry.ts';
 
 test('retries a request that failed without effect', async () => {
-  const answers = ['unable to freeze', 'unable to freeze', null];
+  const responses = ['unable to freeze', 'unable to freeze', null];
   let frozen = false;
   await retryUntil(
     async () => {
-      const refusal = answers.shift();
+      const refusal = responses.shift();
       if (typeof refusal === 'string') {
         throw new Error(refusal);
       }
@@ -14,27 +14,27 @@ test('retries a request that failed without effect', async () => {
     },
     async () => frozen,
   );
-  expect({ frozen, left: answers.length }).toEqual({ frozen: true, left: 0 });
+  expect({ frozen, left: responses.length }).toEqual({ frozen: true, left: 0 });
 });
 
 test('ignores an error if the desired state is reached anyway', async () => {
-  let asked = 0;
-  let looks = 0;
+  let attempts = 0;
+  let inspections = 0;
   await retryUntil(
     async () => {
-      asked++;
+      attempts++;
       throw new Error('already paused');
     },
-    async () => ++looks === 3,
+    async () => ++inspections === 3,
   );
-  expect({ asked, looks }).toEqual({ asked: 1, looks: 3 });
+  expect({ attempts, inspections }).toEqual({ attempts: 1, inspections: 3 });
 });
 
 test('gives up with the last error', async () => {
-  let asked = 0;
+  let attempts = 0;
   const given = retryUntil(
     async () => {
-      throw new Error(`refused ${++asked}`);
+      throw new Error(`refused ${++attempts}`);
     },
     async () => false,
   );

@@ -186,13 +186,13 @@ async function serveImage(name: string, tag: string) {
     config: described('application/vnd.docker.container.image.v1+json', config),
     layers: [described('application/vnd.docker.image.rootfs.diff.tar.gzip', layer)],
   });
-  const answers = new Map([
+  const responses = new Map([
     ['/v2/', json({})],
     ...[tag, digestOf(manifest)].map((reference) => [`/v2/${name}/manifests/${reference}`, manifest] as const),
     ...[config, layer].map((blob) => [`/v2/${name}/blobs/${digestOf(blob)}`, blob] as const),
   ]);
   const http = createServer(({ url = '', method }, response) => {
-    const body = answers.get(url);
+    const body = responses.get(url);
     response.statusCode = body === undefined ? 404 : 200;
     if (body === manifest) {
       response.setHeader('content-type', type).setHeader('docker-content-digest', digestOf(manifest));

@@ -52,12 +52,12 @@ function singleNodeCluster() {
     node.stop('killed');
   };
   const starts = (): Promise<void> => node.start().catch(() => undefined);
-  return { world, ports, node, disks, host, crashes, drive, pass: advance, live: runOnce, starts };
+  return { world, ports, node, disks, host, crashes, drive, advance, runOnce, starts };
 }
 
 describe('a node that exits because of a failed disk call', () => {
   it('does not count as a crash, even after the fault, and is restarted', async () => {
-    const { node, disks, crashes, drive, pass: advance } = singleNodeCluster();
+    const { node, disks, crashes, drive, advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('slow', 'n1', slow);
@@ -73,7 +73,7 @@ describe('a node that exits because of a failed disk call', () => {
   });
 
   it('does not count as a crash if it was paused at that time', async () => {
-    const { node, disks, host, crashes, drive, pass: advance } = singleNodeCluster();
+    const { node, disks, host, crashes, drive, advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('slow', 'n1', slow);
@@ -90,7 +90,7 @@ describe('a node that exits because of a failed disk call', () => {
   });
 
   it('stays dead while its disk is still faulty', async () => {
-    const { node, disks, crashes, drive, pass: advance } = singleNodeCluster();
+    const { node, disks, crashes, drive, advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('fault', 'n1', eio);
@@ -117,7 +117,7 @@ describe('a disk fault only excuses its own effects:', () => {
   });
 
   it('a disk error does not excuse a corrupt log', async () => {
-    const { node, disks, host, crashes, drive, live: runOnce, starts } = singleNodeCluster();
+    const { node, disks, host, crashes, drive, runOnce, starts } = singleNodeCluster();
     await drive(async () => {
       await runOnce();
       host.disk.flipBit('data/log-00000001.wal', 20, 0);
@@ -131,7 +131,7 @@ describe('a disk fault only excuses its own effects:', () => {
 
 describe('a flipped bit', () => {
   it('explains a corruption error at that offset', async () => {
-    const { disks, node, crashes, drive, live: runOnce, starts } = singleNodeCluster();
+    const { disks, node, crashes, drive, runOnce, starts } = singleNodeCluster();
     await drive(async () => {
       await runOnce();
       expect(await disks.flipBit('rot', 'n1', 0.5, 1)).not.toBeNull();
@@ -141,7 +141,7 @@ describe('a flipped bit', () => {
   });
 
   it('explains the error even if it was flipped back after reading', async () => {
-    const { disks, host, node, crashes, drive, live: runOnce, pass: advance, starts } = singleNodeCluster();
+    const { disks, host, node, crashes, drive, runOnce, advance, starts } = singleNodeCluster();
     await drive(async () => {
       await runOnce();
       await disks.flipBit('rot', 'n1', 0.5, 1);
@@ -163,7 +163,7 @@ describe('a flipped bit', () => {
   });
 
   it('does not explain other corruption', async () => {
-    const { disks, host, crashes, drive, live: runOnce, starts } = singleNodeCluster();
+    const { disks, host, crashes, drive, runOnce, starts } = singleNodeCluster();
     await drive(async () => {
       await runOnce();
       await disks.flipBit('rot', 'n1', 0.9, 1);
@@ -179,7 +179,7 @@ describe('a flipped bit', () => {
       new ChaosError('corrupt-log', 'data/other.log has a bad record before good ones (offset 0)'),
       new ChaosError('EIO', 'read data/log-00000001.wal: EIO'),
     ]) {
-      const { disks, node, crashes, drive, live: runOnce } = singleNodeCluster();
+      const { disks, node, crashes, drive, runOnce } = singleNodeCluster();
       await drive(async () => {
         await runOnce();
         const started = node.start();
@@ -193,7 +193,7 @@ describe('a flipped bit', () => {
   });
 
   it('explains nothing if it was flipped back before the start', async () => {
-    const { disks, host, crashes, drive, live: runOnce, starts } = singleNodeCluster();
+    const { disks, host, crashes, drive, runOnce, starts } = singleNodeCluster();
     await drive(async () => {
       await runOnce();
       await disks.flipBit('rot', 'n1', 0.5, 1);
@@ -213,7 +213,7 @@ describe('an uncaught exception', () => {
   it.each(['a timer', 'a timer that was due while it was paused', 'a callback of the disk', 'a listener'])(
     'in %s crashes the node, and is reported as a crash with its message',
     async (where) => {
-      const { world, ports, node, host, crashes, drive, pass: advance } = singleNodeCluster();
+      const { world, ports, node, host, crashes, drive, advance } = singleNodeCluster();
       await drive(async () => {
         await node.start();
         const [{ clock, disk, network }] = ports as [HostPorts];
@@ -256,7 +256,7 @@ describe('an uncaught exception', () => {
   });
 
   it('is ignored after the node has exited', async () => {
-    const { ports, node, crashes, drive, pass: advance } = singleNodeCluster();
+    const { ports, node, crashes, drive, advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       ports[0]?.clock.setTimer(10, () => {
@@ -269,7 +269,7 @@ describe('an uncaught exception', () => {
   });
 
   it('is a failure of the harness if an invariant of the simulation is broken', async () => {
-    const { world, ports, node, drive, pass: advance } = singleNodeCluster();
+    const { world, ports, node, drive, advance } = singleNodeCluster();
     const failing = drive(async () => {
       await node.start();
       ports[0]?.clock.setTimer(10, () => world.clock.schedule(0.5, () => {}));
@@ -279,7 +279,7 @@ describe('an uncaught exception', () => {
   });
 
   it('in a client is a failure of the harness', async () => {
-    const { world, drive, pass: advance } = singleNodeCluster();
+    const { world, drive, advance } = singleNodeCluster();
     world.host('client').start().clock.setTimer(10, bug);
     await expect(drive(() => advance(20))).rejects.toThrow('a bug');
   });

@@ -7,13 +7,13 @@ import { getChecker, namedCheckers } from '../../../src/controller/check/named-c
 import type { Operation } from '../../../src/history/operation.ts';
 import { selectionOf } from '../../checker/selection.ts';
 
-type Call = readonly [f: string, value: unknown, answer?: unknown, more?: Partial<Operation>];
+type Call = readonly [f: string, value: unknown, response?: unknown, more?: Partial<Operation>];
 
 /** The successive calls of one client. */
 function historyOf(...calls: readonly Call[]): Operation[] {
-  return calls.flatMap(([f, value, answer = value, more = {}], at): Operation[] => [
+  return calls.flatMap(([f, value, response = value, more = {}], at): Operation[] => [
     { index: 2 * at, time: 2 * at, process: 0, f, value, ...more, type: 'invoke' },
-    { index: 2 * at + 1, time: 2 * at + 1, process: 0, f, value: answer, type: 'ok', ...more },
+    { index: 2 * at + 1, time: 2 * at + 1, process: 0, f, value: response, type: 'ok', ...more },
   ]);
 }
 

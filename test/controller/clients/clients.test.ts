@@ -145,12 +145,12 @@ describe('process numbers', () => {
     await load.stopped();
     expect(load.recorded.length).toBeGreaterThan(500);
     for (const [process, operations] of byProcess(load.recorded)) {
-      for (const [place, { type, f, value, node }] of operations.entries()) {
-        expect(type === 'invoke', `process ${process}, operation ${place}`).toBe(place % 2 === 0);
+      for (const [index, { type, f, value, node }] of operations.entries()) {
+        expect(type === 'invoke', `process ${process}, operation ${index}`).toBe(index % 2 === 0);
         if (type === 'invoke') {
           continue;
         }
-        const invoked = present(operations[place - 1], 'an invocation before it');
+        const invoked = present(operations[index - 1], 'an invocation before it');
         expect({ f, node }).toEqual({ f: invoked.f, node: invoked.node });
         // A completion without its own value has the value of the invocation.
         expect(value).toBe(type === 'ok' ? -Number(invoked.value) : invoked.value);
@@ -192,10 +192,10 @@ describe('a cleanup operation', () => {
     for (const operations of byProcess(each.recorded).values()) {
       const invoked = operations.filter(({ type }) => type === 'invoke');
       expect(invoked.length % 2).toBe(0);
-      for (const [place, { f, node }] of invoked.entries()) {
-        expect(f === 'give').toBe(place % 2 === 1);
+      for (const [index, { f, node }] of invoked.entries()) {
+        expect(f === 'give').toBe(index % 2 === 1);
         if (f === 'give') {
-          expect(node).toBe(invoked[place - 1]?.node);
+          expect(node).toBe(invoked[index - 1]?.node);
         }
       }
     }
@@ -225,7 +225,7 @@ describe('the load', () => {
     const invoked = load.ofType('invoke');
     expect(invoked.length).toBeGreaterThan(9700);
     expect(invoked.length).toBeLessThan(10_300);
-    const gaps = invoked.slice(1).map(({ atNs }, place) => (atNs - (invoked[place]?.atNs ?? 0)) / 1e6);
+    const gaps = invoked.slice(1).map(({ atNs }, index) => (atNs - (invoked[index]?.atNs ?? 0)) / 1e6);
     expect(Math.max(...gaps)).toBeLessThanOrEqual(20 + lateMs + 0.001);
     if (lateMs === 0) {
       expect(gaps.filter((gap) => gap < 5).length / gaps.length).toBeCloseTo(0.25, 1);

@@ -17,11 +17,11 @@ function cluster(...behaviours: Behaviour[]) {
   const clock = realClock();
   const search = new LeaderSearch(clock, nodes, () => descriptors);
   return (isPinned = false) => {
-    const asked: string[] = [];
+    const requested: string[] = [];
     const clientOf = (node: string) => {
       const requests: LoggedRequest[] = [];
       const add = async () => {
-        asked.push(node);
+        requested.push(node);
         const behaviour = behaviours[nodes.indexOf(node)];
         if (behaviour === 'hangs') {
           await new Promise(() => {});
@@ -39,7 +39,7 @@ function cluster(...behaviours: Behaviour[]) {
     };
     return new Promise<string>((resolve) => {
       const done = ({ type, error }: Completion, node: string) =>
-        resolve(`${error?.code ?? type} at ${node}: ${asked}`);
+        resolve(`${error?.code ?? type} at ${node}: ${requested}`);
       search.invoke('n1', { f: 'add', value: 1 }, isPinned, clientOf, done);
     });
   };
@@ -51,7 +51,7 @@ it.each(['n3', '10.0.0.3:7000', 'http://n3:80/'])('follows the hint %s', async (
   expect(await cluster(new NotLeader(hint), 'hangs', 'leads')()).toBe('ok at n3: n1,n3');
 });
 
-it('passes a dead node, and remembers the leader but still asks its own node first', async () => {
+it('passes a dead node, and remembers the leader but still queries its own node first', async () => {
   const add = cluster(new NotLeader('10.0.0.33'), down, 'leads');
   expect([await add(), await add()]).toEqual(['ok at n3: n1,n2,n3', 'ok at n3: n1,n3']);
 });

@@ -19,7 +19,7 @@ describe('the final restart', () => {
     ['bad-skipped', '', 1, /lost: After the final restart: .*`survives`/s],
     ['bad-unreadable', '', 1, /node-crash: After the final restart: /],
     ['bad-skipped', '--final-restart none', 0, /VALID/],
-  ])('judges the journal %s %s', async (style, more, status, output) => {
+  ])('checks the journal %s %s', async (style, more, status, output) => {
     expect(await runJournal(style, more)).toMatchObject({ status, stdout: expect.stringMatching(output) });
   });
 
@@ -49,7 +49,7 @@ describe('the final restart', () => {
     ['terse-leader', '--final-restart all', /^VALID.*only\s+with\s+NotLeader/s],
     ['no-status', '--final-restart all', /^VALID/],
     ['no-status', '--nemesis partition:shape=diverge', /has no `status`/],
-  ])('judges %s %s', async (system, more, output) => {
+  ])('checks %s %s', async (system, more, output) => {
     const nemesis = more.includes('--nemesis') ? '' : ' --nemesis none';
     const limit = more.includes('--time-limit') ? '' : ' --time-limit 1';
     const args = `run --system test/support/${system}.mjs --backend sim --seed 1 --rate 20 --recovery-timeout 3 ${more}${nemesis}${limit}`;

@@ -30,7 +30,7 @@ it.each([
   ['slow', { hangs: 0, isWarned: false }],
   ['no-timeout', { hangs: 0, isWarned: true }],
   ['timeout', { hangs: 0, isWarned: false }],
-])('judges a handler of the style %s', async (style, expected) => {
+])('checks a handler of the style %s', async (style, expected) => {
   expect(await simulate(style, 'power:nodes=backend:at=1.5:for=0.5')).toEqual(expected);
 });
 
@@ -39,7 +39,7 @@ it('accepts a hang whose timeout is expected', async () => {
   expect(hangs).toBe(0);
 });
 
-it('says that it cannot tell a hang from a wait in a workload that may block', async () => {
+it('reports that it cannot distinguish a hang from a wait in a workload that may block', async () => {
   const system = await loadSystem(module);
   const spec = specOf({ backend: 'sim', system, workload: 'queue', timeLimitMs: 3000, rate: 20, nemeses: [] }, 1);
   const { results } = await simulateRun(spec, { system: system.definition });

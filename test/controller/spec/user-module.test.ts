@@ -59,7 +59,7 @@ it.each([
     `export default { name: 'a', program: './a.js', port: 80, ${clients} };`,
     /program of .*: there is no file .*a\.js$/,
   ],
-])('says what is wrong with %s', async (text, problem) => {
+])('reports what is wrong with %s', async (text, problem) => {
   await expect(loadFromFiles({ 'system.ts': text })).rejects.toMatchObject({
     name: 'UsageError',
     message: expect.stringMatching(problem),

@@ -56,8 +56,8 @@ describe('unknown fields', () => {
     expect(() => parserOf([line])).toThrow(refusal);
     expect(() => new JsonHistoryParser('history.json').push(JSON.stringify([line]))).toThrow(refusal);
     expect(() => readEdn(line)).toThrow(refusal);
-    const words = Object.fromEntries(renaming.split(',').map((pair) => pair.split('=')));
-    expect(() => parserOf([line], words).end()).not.toThrow();
+    const fieldNames = Object.fromEntries(renaming.split(',').map((pair) => pair.split('=')));
+    expect(() => parserOf([line], fieldNames).end()).not.toThrow();
   });
 
   it('inside a value are data, and an invalid verdict says how to rename them', () => {

@@ -80,8 +80,8 @@ function read(bytes: Uint8Array, format: HistoryFormat | 'auto'): HistoryFile | 
   }
 }
 
-const property = <T>(damage: fc.Arbitrary<T>, judge: (damage: T) => void): void => {
-  fc.assert(fc.property(damage, judge), { seed, numRuns });
+const property = <T>(damage: fc.Arbitrary<T>, check: (damage: T) => void): void => {
+  fc.assert(fc.property(damage, check), { seed, numRuns });
 };
 
 describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {

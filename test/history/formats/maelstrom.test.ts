@@ -59,9 +59,9 @@ describe("Maelstrom's histories", () => {
     ['counter', ['add', '-2', '-2'], ['read', 'nil', '-2'], true],
     ['counter', ['add', '-2', '-2'], ['read', 'nil', '-1'], false],
   ] as const)('of other workloads are known by their operations: %s of %j and %j', (checker, first, second, valid) => {
-    const lines = [first, second].flatMap(([f, asked, answered], at) => [
-      `{:index ${2 * at} :time ${at} :type :invoke :process 0 :f :${f} :value ${asked}}`,
-      `{:index ${2 * at + 1} :time ${at} :type :ok :process 0 :f :${f} :value ${answered}}`,
+    const lines = [first, second].flatMap(([f, input, output], at) => [
+      `{:index ${2 * at} :time ${at} :type :invoke :process 0 :f :${f} :value ${input}}`,
+      `{:index ${2 * at + 1} :time ${at} :type :ok :process 0 :f :${f} :value ${output}}`,
     ]);
     expect(verdictOn(...lines).checkers[checker]?.valid).toBe(valid);
   });

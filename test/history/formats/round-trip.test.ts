@@ -38,7 +38,7 @@ const completion = fc.constantFrom('ok', 'fail', 'info', null);
 const step = fc.record({
   f: fc.constantFrom('read', 'txn', 'write', 'a name'),
   value,
-  answer: value,
+  response: value,
   completion,
   late: fc.boolean(),
 });
@@ -55,9 +55,9 @@ function historyOf(
   };
   record({ type: 'info', process: 'nemesis', f: 'start-kill', value: { fault: 'kill-1' } });
   const open: (() => void)[] = [];
-  for (const [process, { f, value: asked, answer, completion: type, late }] of steps.entries()) {
+  for (const [process, { f, value: requested, response, completion: type, late }] of steps.entries()) {
     const common = { process, f, node: 'n1', ...(keyed ? { key: process % 2 === 0 ? 'x' : 7 } : {}) };
-    record({ type: 'invoke', ...common, value: keyed ? [asked] : { asked } });
+    record({ type: 'invoke', ...common, value: keyed ? [requested] : { requested } });
     for (const close of open.splice(0)) {
       close();
     }
@@ -65,7 +65,7 @@ function historyOf(
       continue;
     }
     const error = type === 'ok' ? {} : { error: { code: 'timeout', message: 'no answer\n"in time"' } };
-    const close = (): void => record({ type, ...common, value: keyed ? [answer] : { answer }, ...error });
+    const close = (): void => record({ type, ...common, value: keyed ? [response] : { response }, ...error });
     if (late) {
       open.push(close);
     } else {

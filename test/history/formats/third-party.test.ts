@@ -15,7 +15,7 @@ function read(text: string | Uint8Array, format: HistoryFormat | 'auto' = 'auto'
 }
 
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'raft-chaos-foreign-'));
+  folder = mkdtempSync(join(tmpdir(), 'raft-chaos-third-party-'));
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 

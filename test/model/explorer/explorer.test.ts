@@ -94,8 +94,8 @@ describe('the state response', () => {
 
   it('marks states outside the boundary, and can visit them', () => {
     const model = ballGame({ maxPasses: 0 });
-    const flying = walk(model, 'throw!');
-    expect(flying.actions).toMatchObject([
+    const inFlight = walk(model, 'throw!');
+    expect(inFlight.actions).toMatchObject([
       { description: 'catch!', withinBoundary: false },
       { description: 'miss!', withinBoundary: true },
     ]);

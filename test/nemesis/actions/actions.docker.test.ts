@@ -2,6 +2,6 @@
 
 import { describe } from 'vitest';
 import { needsDocker } from '../../support/needs.ts';
-import { itStrikesExactly } from './compactor.ts';
+import { testBreakpoints } from './compactor.ts';
 
-describe.skipIf(!(await needsDocker()))('breakpoints in Docker', () => itStrikesExactly('docker'));
+describe.skipIf(!(await needsDocker()))('breakpoints in Docker', () => testBreakpoints('docker'));

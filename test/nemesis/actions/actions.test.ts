@@ -9,7 +9,7 @@ import type { Results } from '../../../src/checker/verdict.ts';
 import { ActionPoints } from '../../../src/nemesis/actions/action-points.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
 import { moduleOf, withService } from '../../support/tiny-service.ts';
-import { argsOf, compactor, itStrikesExactly } from './compactor.ts';
+import { argsOf, compactor, testBreakpoints } from './compactor.ts';
 
 async function resultsOf(args: readonly string[]): Promise<Results & { readonly folder: string }> {
   return JSON.parse((await runInProcess(args)).stdout);
@@ -17,12 +17,12 @@ async function resultsOf(args: readonly string[]): Promise<Results & { readonly 
 
 const historyIn = (folder: string): string => readFileSync(join(folder, 'history.jsonl'), 'utf8');
 
-itStrikesExactly('sim');
+testBreakpoints('sim');
 
 it.each([
   ['ok-plain', true],
   ['bad-remove-first', false],
-])('finds the breakpoints of %s by itself, and replays them', (style, isValid) =>
+])('finds the breakpoints of %s automatically, and replays them', (style, isValid) =>
   withDirectory(async (directory) => {
     const { valid, folder } = await resultsOf(argsOf('sim', style, 'action:every=0.5:for=0.1', directory, 15));
     expect(valid).toBe(isValid);
@@ -48,7 +48,7 @@ it('keeps checking availability during actions without faults', () =>
     expect(healthyWindows(history, 3e9)).toHaveLength(1);
   }));
 
-it.each([['pause'], ['kill']])('strikes a system that survives only %s with nothing else', (fault) => {
+it.each([['pause'], ['kill']])('injects no other fault into a system that survives only %s', (fault) => {
   const files = {
     'system.ts': moduleOf(`survives: ['${fault}'], actions: { note: (node) => node.get('/note') }`),
     'server.cjs': `require('node:http').createServer(({ url }, response) => {
@@ -91,7 +91,7 @@ it("covers an action's own events, also late ones on a peer, however busy the lo
   ]);
 });
 
-it('strikes an action that shows no events, and rehearses it for each role', () => {
+it('injects faults into an action that shows no events, and rehearses it for each role', () => {
   const points = new ActionPoints();
   points.learn('leader', [{ before: [], during: [], after: [] }]);
   expect(points.next('leader', seededRandom(1), true)?.breakpoint.event).toBe('*');

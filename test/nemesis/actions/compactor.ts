@@ -12,7 +12,7 @@ export function argsOf(backend: string, style: string, nemesis: string, director
 }
 
 /** The system loses its data only in a crash between two consecutive calls. */
-export function itStrikesExactly(backend: 'sim' | 'docker'): void {
+export function testBreakpoints(backend: 'sim' | 'docker'): void {
   it.each([
     ['action:before=remove */log', true],
     ['action:after=remove */log', false],

@@ -20,7 +20,7 @@ it('does each kind of damage, and all nemeses hit the same minority', async () =
   expect(evidence).toMatch(/flipped bit.*truncated.*older copy/s);
 });
 
-it('lets a damaged node refuse to start, and says so', async () => {
+it('lets a damaged node refuse to start, and reports it', async () => {
   const { valid, warnings, evidence } = await runMirrors('damaged', 'ok-fail-stop', `${flips}:nodes=n2`);
   expect([valid, evidence]).toEqual([true, expect.stringContaining('n2: repaired')]);
   expect(warnings).toContainEqual(expect.stringMatching(/n2 refuses to start.*checksum mismatch/));

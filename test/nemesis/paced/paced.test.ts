@@ -39,7 +39,7 @@ it.each([
   expect(stats.byFunction['read-end']?.ok).toBeGreaterThan(20);
 });
 
-it('says so if a case is not reached', async () => {
+it('reports if a case is not reached', async () => {
   const results = await run('kill', { nodeCount: 3, systemOptions: { 'snapshot-every': 'never' } });
   expect(results.hardCases).toContainEqual(expect.objectContaining({ name: 'interrupted-catch-up', reached: false }));
 });

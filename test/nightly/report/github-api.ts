@@ -24,19 +24,19 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
   const server = createServer(async (request, response) => {
     const { method, headers, url = '' } = request;
     const { pathname, searchParams: query, origin } = new URL(url, 'http://localhost');
-    const answer = (status: number, content: unknown, more = {}): void => {
+    const respond = (status: number, content: unknown, more = {}): void => {
       response.writeHead(status, { 'content-type': 'application/json', ...more }).end(JSON.stringify(content));
     };
     const change = (await contentOf(request)) as Partial<StoredIssue>;
     const issue = issues.find(({ number }) => pathname === `${path}/${number}`);
     if (headers.authorization !== 'Bearer secret') {
-      return answer(401, { message: 'Bad credentials' });
+      return respond(401, { message: 'Bad credentials' });
     }
     if (method === 'PATCH' && issue !== undefined) {
-      return answer(200, Object.assign(issue, change, change.state === 'open' ? { state_reason: 'reopened' } : {}));
+      return respond(200, Object.assign(issue, change, change.state === 'open' ? { state_reason: 'reopened' } : {}));
     }
     if (pathname !== path) {
-      return answer(404, { message: 'Not Found' });
+      return respond(404, { message: 'Not Found' });
     }
     if (method === 'POST') {
       const number = issues.length + 1;
@@ -52,7 +52,7 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
         state_reason: null,
       } as const;
       issues.push(made);
-      return answer(201, made);
+      return respond(201, made);
     }
     const state = query.get('state') ?? 'open';
     const size = query.get('per_page') ?? 30;
@@ -62,7 +62,7 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
       .reverse();
     const end = Number(page) * Math.min(100, Number(size));
     const next = `<${origin}${pathname}?page=${Number(page) + 1}>; rel="next"`;
-    answer(200, found.slice(end - Math.min(100, Number(size)), end), end < found.length ? { link: next } : {});
+    respond(200, found.slice(end - Math.min(100, Number(size)), end), end < found.length ? { link: next } : {});
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   try {

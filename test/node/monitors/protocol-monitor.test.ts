@@ -313,12 +313,12 @@ it('detects a log that would not survive a restart, without restarting', () => {
 });
 
 it('finds a node that acts on a message of an earlier term', () => {
-  const heard = (term: number): Event[] => [
+  const received = (term: number): Event[] => [
     { type: 'receive', from: 'n2', nowMs: 5, message: { kind: 'commit', term, commitIndex: 0 } },
   ];
-  expect(violationsOf({ events: heard(1) })).toEqual([]);
-  expect(violationsOf({ events: heard(2), change: { lastContactMs: 5 } })).toEqual([]);
-  expect(violationsOf({ events: heard(1), change: { lastContactMs: 5 } })).toEqual([
+  expect(violationsOf({ events: received(1) })).toEqual([]);
+  expect(violationsOf({ events: received(2), change: { lastContactMs: 5 } })).toEqual([]);
+  expect(violationsOf({ events: received(1), change: { lastContactMs: 5 } })).toEqual([
     'n1 is in term 2, but acts on a commit message from n2 for term 1',
   ]);
 });
@@ -345,11 +345,13 @@ it('finds a snapshot that is assembled from chunks sent by two nodes', () => {
 });
 
 it('finds a node that misses a later term, misuses its election timer, or counts an entry that it has not written', () => {
-  const heard = (message: Message): Event[] => [{ type: 'receive', from: 'n2', nowMs: 5, message }];
+  const received = (message: Message): Event[] => [{ type: 'receive', from: 'n2', nowMs: 5, message }];
   const timer: Effect[] = [{ type: 'set-timer', timer: 'election' }];
-  const candidacy = heard({ kind: 'request-vote', term: 2, transfer: false, lastLogIndex: 0, lastLogTerm: 0 });
-  expect(violationsOf({ events: heard({ kind: 'prevote', term: 3, granted: true }) })).toEqual([]);
-  expect(violationsOf({ events: heard({ kind: 'prevote', term: 3, granted: false }) })[0]).toContain('stays in term 2');
+  const candidacy = received({ kind: 'request-vote', term: 2, transfer: false, lastLogIndex: 0, lastLogTerm: 0 });
+  expect(violationsOf({ events: received({ kind: 'prevote', term: 3, granted: true }) })).toEqual([]);
+  expect(violationsOf({ events: received({ kind: 'prevote', term: 3, granted: false }) })[0]).toContain(
+    'stays in term 2',
+  );
   const refusal: Effect = { type: 'send', to: 'n2', message: { kind: 'vote', term: 2, granted: false }, afterWrite: 0 };
   expect(violationsOf({ events: candidacy, effects: [refusal] })).toEqual([]);
   expect(violationsOf({ events: candidacy, effects: [refusal, ...timer] })[0]).toContain(

@@ -38,7 +38,7 @@ it.each([
   [5, 2, []],
   [4, 2, ['election-restriction']],
   [9, 1, ['election-restriction']],
-])('judges a vote for a log that ends at entry %i of term %i', (index, lastTerm, rules) => {
+])('checks a vote for a log that ends at entry %i of term %i', (index, lastTerm, rules) => {
   const request = receive('request-vote', { index, lastTerm });
   expect(rulesBrokenBy([request, send('vote', { granted: true })])).toEqual(rules);
   expect(rulesBrokenBy([request, send('vote', { granted: false })])).toEqual([]);

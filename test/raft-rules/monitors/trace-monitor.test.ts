@@ -157,9 +157,9 @@ it('reports a leader that commits an entry without a majority', () => {
     { ...line, event: 'append', index: 1, entries: [noop] },
     { ...line, event: 'durable', index: 1 },
   ];
-  const answer: TraceEvent = { ...line, event: 'receive', from: 'n2', to: 'n1', ...accepted, index: 1 };
+  const response: TraceEvent = { ...line, event: 'receive', from: 'n2', to: 'n1', ...accepted, index: 1 };
   const commit: TraceEvent = { ...line, event: 'commit', term: 1, commitIndex: 1, position: 0 };
-  expect(violationsIn([...started, answer, commit])).toEqual([]);
+  expect(violationsIn([...started, response, commit])).toEqual([]);
   const sentence = 'n1 commits entry 1, which only n1 has stored: no majority of n1, n2 and n3';
   expect(violationsIn([...started, commit])).toMatchObject([{ rule: 'commit-majority', sentence }]);
 });
@@ -208,10 +208,10 @@ it('reports gaps in traces, but not incomplete last lines of killed nodes', () =
 
 it('reports a follower that acknowledges missing entries, or removes acknowledged ones', () => {
   const append: TraceEvent = { ...line, event: 'append', index: 1, entries: [noop, noop] };
-  const answer = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted } as const;
-  const started = [recovered, append, { ...answer, index: 2 }];
+  const response = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted } as const;
+  const started = [recovered, append, { ...response, index: 2 }];
   expect(violationsIn(started)).toEqual([]);
-  expect(violationsIn([...started, { ...answer, index: 3 }])).toMatchObject([
+  expect(violationsIn([...started, { ...response, index: 3 }])).toMatchObject([
     { rule: 'follower-progress', sentence: 'n1 acknowledges entry 3 to n2, but its log ends at 2' },
   ]);
   const truncate: TraceEvent = { ...line, event: 'truncate', index: 1 };
@@ -223,12 +223,12 @@ it('reports a follower that acknowledges missing entries, or removes acknowledge
 it('ignores a node after missing lines until it restarts', () => {
   const events: RuleViolation[] = [];
   const monitor = new TraceMonitor((violations) => events.push(violations));
-  const answer: TraceEvent = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted, index: 1 };
+  const response: TraceEvent = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted, index: 1 };
   monitor.addEvent(recovered);
   monitor.markGap('n1', false);
-  monitor.addEvent(answer);
+  monitor.addEvent(response);
   expect(events).toEqual([]);
   monitor.addEvent({ ...recovered, boot: 2 });
-  monitor.addEvent({ ...answer, boot: 2 });
+  monitor.addEvent({ ...response, boot: 2 });
   expect(events).toMatchObject([{ rule: 'follower-progress' }]);
 });

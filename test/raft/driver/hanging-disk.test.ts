@@ -69,7 +69,7 @@ it('a hanging disk is reported by status and notices, and the cluster continues'
   await world.clock.drive(work());
 });
 
-it('stop ends although the disk hangs, and the directory stays locked until the disk answers', async () => {
+it('stop ends although the disk hangs, and the directory stays locked until the disk responds', async () => {
   const { world, nodes, sleep } = cluster();
   const [first, second, third] = nodes;
   const work = async () => {

@@ -38,11 +38,11 @@ class OneSnapshot {
 
 it('does not replace a snapshot that the application has not restored yet', async () => {
   const disk = new OneSnapshot();
-  const heard: string[] = [];
-  const store = new SnapshotStore(disk.storage, fastClock, (error) => heard.push(error.message));
+  const received: string[] = [];
+  const store = new SnapshotStore(disk.storage, fastClock, (error) => received.push(error.message));
   const receive = (index: number, offset: number, last: boolean) => {
     const chunk = { snapshot: snapshotAt(index), offset, data: Uint8Array.of(index), last };
-    store.receive(chunk, () => heard.push(`stored ${index}`));
+    store.receive(chunk, () => received.push(`stored ${index}`));
   };
   receive(5, 0, true);
   disk.settle();
@@ -54,15 +54,15 @@ it('does not replace a snapshot that the application has not restored yet', asyn
   void store
     .readChunksOrFail(5)
     .next()
-    .then(({ value }) => heard.push(`read ${value[0]}`));
+    .then(({ value }) => received.push(`read ${value[0]}`));
   disk.settle();
   await new Promise((resolve) => setImmediate(resolve));
   store.release();
   disk.settle();
-  expect(heard).toEqual(['stored 5', 'read 5', 'stored 9']);
+  expect(received).toEqual(['stored 5', 'read 5', 'stored 9']);
   receive(12, 0, true);
   disk.settle();
-  expect(heard.at(-1)).toBe('stored 12');
+  expect(received.at(-1)).toBe('stored 12');
 });
 
 it('joins short chunks of a state machine, and stores every byte once and in order', async () => {
@@ -91,14 +91,14 @@ it('counts the snapshots that were stored, and not the ones that failed', () => 
   const storage = {
     saveSnapshot: (_: SnapshotChunkWrite, done: Callback<void>) => replies.push(done),
   } as unknown as Storage;
-  const heard: string[] = [];
-  const store = new SnapshotStore(storage, fastClock, (error) => heard.push(error.code));
+  const received: string[] = [];
+  const store = new SnapshotStore(storage, fastClock, (error) => received.push(error.code));
   const outcomes: readonly Outcome<void>[] = [success(undefined), failure(new ChaosError('ENOSPC', 'full'))];
   for (const outcome of outcomes) {
-    store.save(snapshotAt(5), Uint8Array.of(1), () => heard.push('stored'));
+    store.save(snapshotAt(5), Uint8Array.of(1), () => received.push('stored'));
     replies.shift()?.(outcome);
   }
-  expect([heard, store.stats.count, store.saving]).toEqual([['stored', 'ENOSPC'], 1, false]);
+  expect([received, store.stats.count, store.saving]).toEqual([['stored', 'ENOSPC'], 1, false]);
 });
 
 it('sends larger and larger chunks to a follower that is 300 ms away', async () => {

@@ -100,7 +100,7 @@ describe('a state machine whose snapshots come in chunks', () => {
       },
       'each chunk must be a Uint8Array',
     ],
-  ])('stops the node if it %s, and says where', async (_, snapshot, message) => {
+  ])('stops the node if it %s, and reports where', async (_, snapshot, message) => {
     const failures: Error[] = [];
     const stateMachine = { ...streamed().machine, snapshot };
     const onFailure = (error: Error) => void failures.push(error);

@@ -12,13 +12,13 @@ describe('a leader checks its quorum (dissertation, section 6.2)', () => {
     cluster.timeout('a');
     cluster.settle();
     expect(roleOf(cluster, 'a')).toBe('leader');
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     beat(cluster, 'a');
     cluster.timeout('a');
     expect(roleOf(cluster, 'a')).toBe('follower');
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
     cluster.broadcast('a', 2);
-    expect(cluster.answers.get(2)).toEqual({ ok: false, code: 'no-leader', definite: true });
+    expect(cluster.replies.get(2)).toEqual({ ok: false, code: 'no-leader', definite: true });
   });
 
   it('stays while a majority responds, even if there is nothing new', () => {
@@ -62,7 +62,7 @@ describe('a leader checks its quorum (dissertation, section 6.2)', () => {
     cluster.pass(300);
     cluster.broadcast('a', 1);
     cluster.pass(300);
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
   });
 
   it('is not disturbed by a follower that can send but not receive', () => {
@@ -112,7 +112,7 @@ describe('a node that hears from a leader does not vote (dissertation, section 4
     expect(new Set(three.map((name) => cluster.state(name).term)).size).toBe(1);
     cluster.broadcast('c', 1);
     cluster.pass(100);
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
   });
 
   it('still withholds its vote if another message has raised the term', () => {

@@ -52,7 +52,7 @@ export class ProtocolCluster {
   readonly initial: Configuration;
   network: Envelope[] = [];
   readonly pendingRequests = new Map<number, PendingRequest>();
-  readonly answers = new Map<number, RequestReply>();
+  readonly replies = new Map<number, RequestReply>();
   /** Requests that were lost with a message, or with the node that was asked. */
   readonly unheard = new Set<number>();
   readonly invariants = new Invariants(this);
@@ -320,7 +320,7 @@ export class ProtocolCluster {
     const requested = [...this.pendingRequests].filter(
       ([, { request }]) => (request === 'read' ? 'read' : request.type) === type,
     );
-    return requested.filter(([requestId]) => this.answers.get(requestId)?.ok).length;
+    return requested.filter(([requestId]) => this.replies.get(requestId)?.ok).length;
   }
 
   /** The deliveries of a node, as text. */
@@ -345,9 +345,9 @@ export class ProtocolCluster {
   }
 
   /** The caller of a request gets its response. */
-  answer(name: NodeId, requestId: number, reply: RequestReply): void {
-    this.invariants.answered(name, requestId, reply);
-    this.answers.set(requestId, reply);
+  recordReply(name: NodeId, requestId: number, reply: RequestReply): void {
+    this.invariants.onReply(name, requestId, reply);
+    this.replies.set(requestId, reply);
     // The core speaks only for one attempt of a session's message. `Raft` adds up all of them.
     const request = this.pendingRequests.get(requestId)?.request;
     const isAttempt = request !== 'read' && request?.type === 'broadcast' && request.stamp !== null;

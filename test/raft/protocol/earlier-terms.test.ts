@@ -42,11 +42,11 @@ describe('a response to a request of an earlier term', () => {
     cluster.settle();
     cluster.broadcast('b', 10);
     cluster.settle();
-    expect(cluster.answers.get(10)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(10)).toMatchObject({ ok: true });
     beat(cluster, 'a');
     cluster.read('a', 11);
     cluster.settle();
-    expect(cluster.answers.has(11)).toBe(false);
+    expect(cluster.replies.has(11)).toBe(false);
   });
 
   const snapshot = { index: 1, term: 1, position: 0, configuration: [], sessions: [] };

@@ -17,7 +17,7 @@ export function perform(cluster: ProtocolCluster, name: NodeId, member: ClusterM
       cluster.post(name, effect.to, effect.message);
       return;
     case 'reply':
-      cluster.answer(name, effect.requestId, effect.reply);
+      cluster.recordReply(name, effect.requestId, effect.reply);
       return;
     case 'deliver':
       for (const { position, index, payload } of effect.deliveries) {

@@ -13,7 +13,7 @@ describe('election (section 5.2)', () => {
     expect(cluster.delivered('a')).toEqual([]);
     cluster.settle();
     expect(cluster.delivered('a')).toEqual(['m1']);
-    expect(cluster.answers.get(1)).toEqual({ ok: true, index: 2, position: 1 });
+    expect(cluster.replies.get(1)).toEqual({ ok: true, index: 2, position: 1 });
   });
 
   it('requests votes only when its own vote is durable', () => {

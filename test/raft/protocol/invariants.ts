@@ -77,10 +77,10 @@ export class Invariants {
     check(this.#committed[index - 1]?.term === term, `${name} restores what was not committed, up to ${index}`);
   }
 
-  answered(name: NodeId, requestId: number, reply: RequestReply): void {
+  onReply(name: NodeId, requestId: number, reply: RequestReply): void {
     const { node, request } = present(this.#cluster.pendingRequests.get(requestId), `${requestId} was asked`);
-    check(node === name, `${name} answers request ${requestId} of ${node}`);
-    check(!this.#cluster.answers.has(requestId), `request ${requestId} is answered twice`);
+    check(node === name, `${name} replies request ${requestId} of ${node}`);
+    check(!this.#cluster.replies.has(requestId), `request ${requestId} is answered twice`);
     if (request !== 'read' && reply.ok) {
       this.#checkDone(request, reply.index);
     }

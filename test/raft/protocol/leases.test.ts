@@ -9,7 +9,7 @@ import { cautious } from './setup.ts';
  * `a` leads and holds a lease from now on: time is advanced first, because a freshly started node
  * does not vote.
  */
-function leasing(names: readonly NodeId[] = three, leaseMs = 60): ProtocolCluster {
+function clusterWithLeases(names: readonly NodeId[] = three, leaseMs = 60): ProtocolCluster {
   const cluster = new ProtocolCluster(names, { config: { ...cautious, leaseMs } });
   cluster.nowMs = 1000;
   cluster.timeout('a');
@@ -20,32 +20,32 @@ function leasing(names: readonly NodeId[] = three, leaseMs = 60): ProtocolCluste
 
 describe('reads under a lease (dissertation, section 6.4.1)', () => {
   it('are served at once, without messages', () => {
-    const cluster = leasing();
+    const cluster = clusterWithLeases();
     cluster.nowMs += 59;
     cluster.read('a', 1);
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
     expect(cluster.network).toEqual([]);
   });
 
   it('need a round after the lease, which begins when its round was sent', () => {
-    const cluster = leasing();
+    const cluster = clusterWithLeases();
     cluster.nowMs += 60;
     cluster.read('a', 1);
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     cluster.settle();
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
-    const late = leasing();
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
+    const late = clusterWithLeases();
     late.nowMs += 60;
     late.timeout('a', 'heartbeat');
     late.nowMs += 50;
     late.settle();
     late.nowMs += 10;
     late.read('a', 1);
-    expect(late.answers.has(1)).toBe(false);
+    expect(late.replies.has(1)).toBe(false);
   });
 
   it('need a round if the leader has not committed an entry of its term', () => {
-    const cluster = leasing();
+    const cluster = clusterWithLeases();
     cluster.nowMs += 500;
     cluster.timeout('b');
     while (cluster.leader !== 'b') {
@@ -55,25 +55,25 @@ describe('reads under a lease (dissertation, section 6.4.1)', () => {
       cluster.deliver(0);
     }
     cluster.read('b', 1);
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
   });
 
   it('always need a round after a transfer has begun, because another leader may be elected', () => {
-    const cluster = leasing();
+    const cluster = clusterWithLeases();
     cluster.request('a', 1, { type: 'transfer-leadership', to: 'c' });
     cluster.drop(() => true);
     cluster.read('a', 2);
-    expect(cluster.answers.has(2)).toBe(false);
+    expect(cluster.replies.has(2)).toBe(false);
     cluster.timeout('a');
     for (let i = 0; i < 3; i++) {
       beat(cluster, 'a');
     }
     cluster.read('a', 3);
-    expect(cluster.answers.has(3)).toBe(false);
+    expect(cluster.replies.has(3)).toBe(false);
   });
 
   it('are safe after the restart of a follower, which does not vote before the old lease is over', () => {
-    const cluster = leasing();
+    const cluster = clusterWithLeases();
     for (const name of ['b', 'c']) {
       cluster.crash(name);
       cluster.restart(name);
@@ -90,7 +90,7 @@ describe('reads under a lease (dissertation, section 6.4.1)', () => {
 
 describe('leases and clocks', () => {
   it('fail if the clocks drift more', () => {
-    const cluster = leasing(five, 95);
+    const cluster = clusterWithLeases(five, 95);
     for (const name of five) {
       if (name !== 'a') {
         cluster.speedUpClock(name, 4);
@@ -111,8 +111,8 @@ describe('leases and clocks', () => {
   it('serve no stale read while the clocks drift less than the lease allows', { tags: 'slow' }, () => {
     let served = 0;
     fc.assert(
-      fc.property(incarnations, (incarnation) => {
-        served += live(incarnation, 1.6, 60);
+      fc.property(schedules, (schedule) => {
+        served += runSchedule(schedule, 1.6, 60);
       }),
       { numRuns: 300 },
     );
@@ -127,18 +127,18 @@ describe('leases and clocks', () => {
 const actions = fc.constantFrom(
   'wait',
   'wait',
-  'flow',
-  'flow',
-  'flow',
+  'deliver',
+  'deliver',
+  'deliver',
   'broadcast',
   'read',
   'read',
-  'cut',
+  'partition',
   'heal',
   'crash',
-  'hand-over',
+  'transfer',
 );
-const incarnations = fc.array(fc.record({ deed: actions, pick: fc.nat(1000) }), {
+const schedules = fc.array(fc.record({ action: actions, pick: fc.nat(1000) }), {
   minLength: 50,
   maxLength: 250,
   size: 'max',
@@ -148,53 +148,53 @@ const incarnations = fc.array(fc.record({ deed: actions, pick: fc.nat(1000) }), 
  * The clocks of the others go `drift` times as fast as that of `a`. The reads that were served are
  * counted.
  */
-function live(
-  incarnation: typeof incarnations extends fc.Arbitrary<infer T> ? T : never,
+function runSchedule(
+  schedule: typeof schedules extends fc.Arbitrary<infer T> ? T : never,
   drift: number,
   leaseMs: number,
 ): number {
-  const cluster = leasing(five, leaseMs);
+  const cluster = clusterWithLeases(five, leaseMs);
   for (const name of five) {
     if (name !== 'a') {
       cluster.speedUpClock(name, drift);
     }
   }
   let request = 0;
-  for (const { deed, pick } of incarnation) {
+  for (const { action, pick } of schedule) {
     const name = five[pick % 5] ?? 'a';
-    if (deed === 'wait') {
+    if (action === 'wait') {
       cluster.nowMs += pick % 70;
     }
     fireDue(cluster);
-    if (deed === 'flow') {
-      flow(cluster, pick % 60);
+    if (action === 'deliver') {
+      syncAndDeliver(cluster, pick % 60);
     }
-    if (deed === 'broadcast') {
+    if (action === 'broadcast') {
       cluster.broadcast(cluster.leader ?? name, ++request);
     }
-    if (deed === 'read') {
+    if (action === 'read') {
       for (const item of five) {
         cluster.read(item, ++request);
       }
     }
-    if (deed === 'cut') {
+    if (action === 'partition') {
       cluster.cutOff(...(pick % 3 === 0 ? [name] : [cluster.leader ?? name, name]));
     }
-    if (deed === 'heal') {
+    if (action === 'heal') {
       cluster.heal();
     }
-    if (deed === 'crash') {
+    if (action === 'crash') {
       cluster.crash(name, pick % 3);
       cluster.restart(name);
     }
-    if (deed === 'hand-over' && pick % 4 === 0) {
+    if (action === 'transfer' && pick % 4 === 0) {
       cluster.request(cluster.leader ?? name, ++request, { type: 'transfer-leadership', to: name });
     }
   }
   return cluster.done('read');
 }
 
-function flow(cluster: ProtocolCluster, count: number): void {
+function syncAndDeliver(cluster: ProtocolCluster, count: number): void {
   for (let i = 0; i < count; i++) {
     for (const name of five) {
       cluster.sync(name);

@@ -32,13 +32,13 @@ describe('a leader that is removed', () => {
     broadcastMany(cluster, 'a', 3);
     cluster.request('a', 100, forcedChange(members('b', 'c')));
     const handedOver = counted(cluster, 'timeout-now', () => cluster.settle());
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
     expect(handedOver).toBe(1);
     expect(['b', 'c']).toContain(cluster.leader);
     expect(roleOf(cluster, 'a')).toBe('follower');
     cluster.broadcast('b', 101);
     cluster.settle();
-    expect(cluster.answers.get(101)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(101)).toMatchObject({ ok: true });
   });
 
   it('does not commit the new configuration by itself', () => {
@@ -54,16 +54,16 @@ describe('a leader that is removed', () => {
     while (inFlight(cluster).includes('b>a append-accepted')) {
       deliverOne(cluster, 'append-accepted', 'b', 'a');
     }
-    expect(cluster.answers.has(100)).toBe(false);
+    expect(cluster.replies.has(100)).toBe(false);
     cluster.pass(100);
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
   });
 
   it('may become a learner instead', () => {
     const cluster = led(three, { config: cautious });
     cluster.request('a', 100, forcedChange(members(['a', 'learner'], 'b', 'c')));
     cluster.pass(1000);
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
     expect(['b', 'c']).toContain(cluster.leader);
     cluster.broadcast('a', 101);
     cluster.pass(100);
@@ -90,7 +90,7 @@ describe('a new leader', () => {
     expect(latest(cluster, 'a')).toBe('a d e');
     cluster.broadcast(cluster.leader ?? 'd', 101);
     cluster.pass(100);
-    expect(cluster.answers.get(101)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(101)).toMatchObject({ ok: true });
   });
 
   it('drops a joint configuration that only the old leader had', () => {
@@ -101,7 +101,7 @@ describe('a new leader', () => {
     cluster.timeout('c');
     cluster.settle(['a']);
     cluster.pass(300);
-    expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+    expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
     expect(latest(cluster, 'a')).toBe('a b c');
     expect(latest(cluster, cluster.leader ?? 'c')).toBe('a b c');
   });
@@ -162,7 +162,7 @@ describe('a node that was removed', () => {
     broadcastMany(cluster, 'a', 5);
     cluster.request('a', 200, forcedChange(members(...three)));
     cluster.pass(500);
-    expect(cluster.answers.get(200)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(200)).toMatchObject({ ok: true });
     expect(cluster.delivered('c')).toEqual(cluster.delivered('a'));
   });
 });

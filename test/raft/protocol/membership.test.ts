@@ -59,7 +59,7 @@ describe('joint consensus (section 6)', () => {
       'a b c d:incoming e:incoming',
       'a b c d e',
     ]);
-    expect(cluster.answers.get(100)).toEqual({ ok: true, index: 7, position: 3 });
+    expect(cluster.replies.get(100)).toEqual({ ok: true, index: 7, position: 3 });
     for (const name of five) {
       expect(cluster.delivered(name)).toEqual(['m1', 'm2', 'm3']);
     }
@@ -85,7 +85,7 @@ describe('joint consensus (section 6)', () => {
     broadcastMany(cluster, 'a', 10);
     change(cluster, 'b', 100, members(...joining));
     cluster.settle();
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
     for (const name of three) {
       cluster.crash(name);
     }
@@ -116,7 +116,7 @@ describe('joint consensus (section 6)', () => {
     cluster.settle();
     expect(configurationsOf(cluster, 'a')).toEqual(['a b c d:learner']);
     expect(latestConfiguration(cluster.state('d'))).toEqual(moved);
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
   });
 
   it('needs both majorities during the joint configuration', () => {
@@ -134,7 +134,7 @@ describe('joint consensus (section 6)', () => {
     for (let i = 0; i < 3; i++) {
       beat(cluster, 'a', ['b', 'c']);
     }
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
   });
 
   it('rejects a delayed request after a later one, even if that has changed nothing', () => {
@@ -143,8 +143,8 @@ describe('joint consensus (section 6)', () => {
     change(cluster, 'a', 100, members(...three));
     cluster.settle();
     cluster.request('a', 101, delayed);
-    expect(cluster.answers.get(101)).toEqual({ ok: false, code: 'membership-changed', definite: true });
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(101)).toEqual({ ok: false, code: 'membership-changed', definite: true });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true });
     expect(configurationsOf(cluster, 'a')).toEqual(['a b c']);
   });
 });
@@ -156,7 +156,7 @@ describe('a membership change is rejected for', () => {
     const bad = [members(['a', 'learner']), [], a === undefined ? [] : [a, a], members('a', ['b', 'outgoing'])];
     for (const [at, target] of bad.entries()) {
       change(cluster, 'a', at, target);
-      expect(cluster.answers.get(at)).toEqual({ ok: false, code: 'bad-membership', definite: true });
+      expect(cluster.replies.get(at)).toEqual({ ok: false, code: 'bad-membership', definite: true });
     }
   });
 
@@ -164,9 +164,9 @@ describe('a membership change is rejected for', () => {
     const cluster = led(three, { joining });
     change(cluster, 'a', 1, members('a', 'b'));
     change(cluster, 'a', 2, members(...five));
-    expect(cluster.answers.get(2)).toEqual({ ok: false, code: 'change-in-progress', definite: true });
+    expect(cluster.replies.get(2)).toEqual({ ok: false, code: 'change-in-progress', definite: true });
     cluster.settle();
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
   });
 
   it('a leader that has not committed an entry of its term, because it may not know of another change', () => {
@@ -179,7 +179,7 @@ describe('a membership change is rejected for', () => {
       cluster.deliver(0);
     }
     change(cluster, 'a', 1, members('a', 'b'));
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leader-too-new', definite: true });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leader-too-new', definite: true });
   });
 });
 
@@ -202,7 +202,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     it(`and are promoted after ten rounds ${slow ? 'unless the last one was long' : 'if the last one was short'}`, () => {
       const cluster = led(three, { joining, config: { checkQuorum: true } });
       change(cluster, 'a', 100, members(...three, 'd'));
-      for (let round = 0; round < 40 && !cluster.answers.has(100); round++) {
+      for (let round = 0; round < 40 && !cluster.replies.has(100); round++) {
         for (let count = 0; count < 8; count++) {
           cluster.broadcast('a', 1000 + 8 * round + count);
         }
@@ -221,7 +221,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
       }
       expect(latest(cluster, 'a')).toBe(slow ? 'a b c d:learner' : 'a b c d:incoming');
       if (slow) {
-        expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'not-caught-up', definite: true });
+        expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'not-caught-up', definite: true });
       }
       const { role, log } = cluster.state('a');
       expect(role.name === 'leader' && log.last - (role.progress[3]?.match ?? 0)).toBeGreaterThan(4);
@@ -234,12 +234,12 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     cluster.settle(['d']);
     change(cluster, 'b', 101, members(...three, 'd'));
     cluster.settle(['d']);
-    expect(cluster.answers.size).toBe(0);
+    expect(cluster.replies.size).toBe(0);
     for (let i = 0; i < 3; i++) {
       beat(cluster, 'a');
     }
     for (const id of [100, 101]) {
-      expect(cluster.answers.get(id)).toMatchObject({ ok: true });
+      expect(cluster.replies.get(id)).toMatchObject({ ok: true });
     }
   });
 
@@ -249,11 +249,11 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     cluster.settle(['d']);
     change(cluster, 'a', 101, members(...three, 'e'));
     cluster.settle(['d']);
-    expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'change-replaced', definite: true });
+    expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'change-replaced', definite: true });
     for (let i = 0; i < 3; i++) {
       beat(cluster, 'a', ['d']);
     }
-    expect(cluster.answers.get(101)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(101)).toMatchObject({ ok: true });
     expect(latest(cluster, 'a')).toBe('a b c e');
   });
 
@@ -276,11 +276,11 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
       change(cluster, 'a', 100, members(...three, 'd'));
       cluster.pass(3000);
       expect(cluster.leader).toBe('a');
-      expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'not-caught-up', definite: true });
+      expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'not-caught-up', definite: true });
       expect(latest(cluster, 'a')).toBe('a b c d:learner');
       change(cluster, 'a', 101, members(...three));
       cluster.pass(100);
-      expect(cluster.answers.get(101)).toMatchObject({ ok: true });
+      expect(cluster.replies.get(101)).toMatchObject({ ok: true });
     });
   }
 

@@ -7,9 +7,9 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     cluster.broadcast('a', 1);
     cluster.settle();
     cluster.read('b', 2);
-    expect(cluster.answers.has(2)).toBe(false);
+    expect(cluster.replies.has(2)).toBe(false);
     cluster.settle();
-    expect(cluster.answers.get(2)).toEqual({ ok: true, index: 2, position: 1 });
+    expect(cluster.replies.get(2)).toEqual({ ok: true, index: 2, position: 1 });
     expect(cluster.delivered('b')).toEqual(['m1']);
   });
 
@@ -17,11 +17,11 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     const cluster = led(three);
     cluster.read('a', 1);
     cluster.settle(['a']);
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     cluster.timeout('b');
     cluster.settle(['a']);
     beat(cluster, 'b');
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: true });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: true });
   });
 
   it('need responses to messages that were sent after the request', () => {
@@ -35,9 +35,9 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     for (const name of ['b', 'c']) {
       deliverOne(cluster, 'append-accepted', name, 'a');
     }
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     cluster.settle();
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
   });
 
   it('that arrive during a round share the next one', () => {
@@ -49,7 +49,7 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
       cluster.settle();
     });
     expect(rounds).toBe(4);
-    expect(cluster.answers.size).toBe(10);
+    expect(cluster.replies.size).toBe(10);
   });
 
   it('are also confirmed by a rejection, because its sender follows the leader', () => {
@@ -60,7 +60,7 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     deliverOne(cluster, 'append-entries', 'a', 'b');
     cluster.sync('b');
     deliverOne(cluster, 'append-rejected', 'b', 'a');
-    expect(cluster.answers.get(2)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(2)).toMatchObject({ ok: true });
   });
 
   it('wait for the next heartbeat if the round is lost', () => {
@@ -68,7 +68,7 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     cluster.read('a', 1);
     cluster.drop(() => true);
     beat(cluster, 'a');
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
   });
 
   it('wait until the contacted node has applied the log far enough', () => {
@@ -81,10 +81,10 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     cluster.sync('b');
     deliverOne(cluster, 'append-accepted', 'b', 'a');
     deliverOne(cluster, 'read-index', 'a', 'c');
-    expect(cluster.answers.has(2)).toBe(false);
+    expect(cluster.replies.has(2)).toBe(false);
     cluster.settle();
     beat(cluster, 'a');
-    expect(cluster.answers.get(2)).toEqual({ ok: true, index: 2, position: 1 });
+    expect(cluster.replies.get(2)).toEqual({ ok: true, index: 2, position: 1 });
   });
 
   it('at a new leader wait until it has committed an entry of its term', () => {
@@ -98,9 +98,9 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     deliverOne(cluster, 'vote', 'c', 'b');
     expect(cluster.leader).toBe('b');
     cluster.read('b', 2);
-    expect(cluster.answers.has(2)).toBe(false);
+    expect(cluster.replies.has(2)).toBe(false);
     cluster.settle();
-    expect(cluster.answers.get(2)).toMatchObject({ ok: true, position: 1 });
+    expect(cluster.replies.get(2)).toMatchObject({ ok: true, position: 1 });
   });
 
   it('at a new leader do not wait for an entry that may never be committed', () => {
@@ -149,6 +149,6 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     }
     expect(cluster.leader).toBe('a');
     expect(cluster.state('a').commitIndex).toBe(2);
-    expect(cluster.answers.get(11)).toMatchObject({ ok: false });
+    expect(cluster.replies.get(11)).toMatchObject({ ok: false });
   });
 });

@@ -14,20 +14,20 @@ describe('replication (section 5.3)', () => {
       expect(cluster.delivered(name)).toEqual(cluster.delivered('a'));
     }
     expect(cluster.delivered('a').toSorted()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
-    expect([...cluster.answers.values()].every((reply) => reply.ok)).toBe(true);
+    expect([...cluster.replies.values()].every((reply) => reply.ok)).toBe(true);
   });
 
   it('acknowledges only what a majority holds durably, the leader itself included', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1);
     cluster.deliver(0);
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     cluster.sync('b');
     cluster.drop(({ to }) => to === 'c');
     cluster.deliver(0);
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     cluster.sync('a');
-    expect(cluster.answers.get(1)).toEqual({ ok: true, index: 2, position: 1 });
+    expect(cluster.replies.get(1)).toEqual({ ok: true, index: 2, position: 1 });
   });
 
   it('can commit entries while the leader itself is still writing them', () => {
@@ -39,7 +39,7 @@ describe('replication (section 5.3)', () => {
       deliverOne(cluster, 'append-accepted', name, 'a');
     }
     expect(cluster.state('a').durableIndex).toBe(1);
-    expect(cluster.answers.get(1)).toEqual({ ok: true, index: 2, position: 1 });
+    expect(cluster.replies.get(1)).toEqual({ ok: true, index: 2, position: 1 });
   });
 
   it('overwrites uncommitted entries of a deposed leader', () => {
@@ -52,7 +52,7 @@ describe('replication (section 5.3)', () => {
     cluster.settle(['a']);
     beat(cluster, 'b');
     beat(cluster, 'b');
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
     for (const name of three) {
       expect(cluster.delivered(name)).toEqual(['m2']);
     }

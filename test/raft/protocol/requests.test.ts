@@ -15,7 +15,7 @@ describe('requests', () => {
     cluster.broadcast('b', 1);
     cluster.read('b', 2);
     for (const id of [1, 2]) {
-      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'no-leader', definite: true });
+      expect(cluster.replies.get(id)).toEqual({ ok: false, code: 'no-leader', definite: true });
     }
   });
 
@@ -25,7 +25,7 @@ describe('requests', () => {
     expect(cluster.member('a').disk.unsynced).toHaveLength(1);
     expect(inFlight(cluster)).toEqual(['a>b append-entries', 'a>c append-entries']);
     cluster.settle();
-    expect([1, 2, 3].map((id) => cluster.answers.get(id))).toEqual([
+    expect([1, 2, 3].map((id) => cluster.replies.get(id))).toEqual([
       { ok: true, index: 2, position: 1 },
       { ok: true, index: 3, position: 2 },
       { ok: true, index: 4, position: 3 },
@@ -38,7 +38,7 @@ describe('requests', () => {
     expect(inFlight(cluster)).toEqual(['b>a forward']);
     const replies = counted(cluster, 'forward-responses', () => cluster.settle());
     expect(replies).toBe(1);
-    expect(cluster.answers.size).toBe(3);
+    expect(cluster.replies.size).toBe(3);
   });
 
   it('are forwarded in several messages if they are large', () => {
@@ -46,7 +46,7 @@ describe('requests', () => {
     cluster.requests('b', broadcasts(1, 5, 600));
     expect(inFlight(cluster)).toEqual(Array.from({ length: 5 }, () => 'b>a forward'));
     cluster.settle();
-    expect([...cluster.answers.values()].every(({ ok }) => ok)).toBe(true);
+    expect([...cluster.replies.values()].every(({ ok }) => ok)).toBe(true);
   });
 
   it('are not forwarded twice: a non-leader rejects them', () => {
@@ -60,7 +60,7 @@ describe('requests', () => {
     expect(inFlight(cluster)).toContain('a>b forward-responses');
     // The response comes with the later term, and b still waits for it.
     cluster.settle();
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
     expect(cluster.delivered('a')).toEqual([]);
   });
 
@@ -74,7 +74,7 @@ describe('requests', () => {
     cluster.deliver(cluster.network.findIndex(({ message }) => message.kind === 'forward'));
     cluster.settle();
     for (const id of [4, 5]) {
-      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'overloaded', definite: true });
+      expect(cluster.replies.get(id)).toEqual({ ok: false, code: 'overloaded', definite: true });
     }
     cluster.broadcast('b', 6);
     cluster.settle();
@@ -90,9 +90,9 @@ describe('requests', () => {
     cluster.network = cluster.network.filter(({ from }) => from !== 'b');
     cluster.event('b', { type: 'unsent', requestIds: [1, 2, 77] });
     for (const id of [1, 2]) {
-      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'overloaded', definite: true });
+      expect(cluster.replies.get(id)).toEqual({ ok: false, code: 'overloaded', definite: true });
     }
-    expect(cluster.answers.has(3)).toBe(false);
+    expect(cluster.replies.has(3)).toBe(false);
   });
 
   it('get the leader’s own response if it has stepped down in the same term', () => {
@@ -102,7 +102,7 @@ describe('requests', () => {
     cluster.drop(() => true);
     cluster.broadcast('b', 1);
     cluster.settle();
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
   });
 
   it('that were forwarded have an unknown outcome once the node stops following that leader', () => {
@@ -112,7 +112,7 @@ describe('requests', () => {
     cluster.drop(() => true);
     cluster.timeout('b');
     for (const id of [1, 2]) {
-      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+      expect(cluster.replies.get(id)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
     }
   });
 
@@ -121,7 +121,7 @@ describe('requests', () => {
     cluster.broadcast('b', 1);
     cluster.event('b', { type: 'give-up', requestIds: [1] });
     cluster.settle();
-    expect(cluster.answers.has(1)).toBe(false);
+    expect(cluster.replies.has(1)).toBe(false);
     expect(cluster.delivered('b')).toEqual(['m1']);
     expect(cluster.state('b').role).toMatchObject({ forwarded: [] });
   });
@@ -132,6 +132,6 @@ describe('requests', () => {
     cluster.drop(() => true);
     cluster.timeout('b');
     cluster.settle();
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
   });
 });

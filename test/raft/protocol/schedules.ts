@@ -42,7 +42,7 @@ export interface ScheduleEvent {
 
 const scheduleEvent: fc.Arbitrary<ScheduleEvent> = fc.record({
   do: fc.oneof(
-    ...Object.entries(frequencies).map(([deed, weight]) => ({ weight, arbitrary: fc.constant(deed as Action) })),
+    ...Object.entries(frequencies).map(([action, weight]) => ({ weight, arbitrary: fc.constant(action as Action) })),
   ),
   pick: fc.nat(10_000),
 });
@@ -97,7 +97,7 @@ class SessionClient {
 
   #useNewest(): void {
     for (const requestId of this.#opening.splice(0)) {
-      const reply = this.#cluster.answers.get(requestId);
+      const reply = this.#cluster.replies.get(requestId);
       if (reply === undefined) {
         this.#opening.push(requestId);
       } else if (reply.ok) {
@@ -108,7 +108,7 @@ class SessionClient {
 
   /** Up to where all messages have been answered; now and then it still sends one of them again. */
   #acknowledged(): number {
-    const open = this.#sent.find(({ requestIds }) => !requestIds.some((id) => this.#cluster.answers.get(id)?.ok));
+    const open = this.#sent.find(({ requestIds }) => !requestIds.some((id) => this.#cluster.replies.get(id)?.ok));
     return (open?.sequence ?? this.#last + 1) - 1;
   }
 }
@@ -128,17 +128,17 @@ export class Player {
     this.#flow(40);
   }
 
-  play({ do: deed, pick }: ScheduleEvent): void {
-    this.#actions[deed](this.#name(pick), Math.floor(pick / 5));
+  play({ do: action, pick }: ScheduleEvent): void {
+    this.#actions[action](this.#name(pick), Math.floor(pick / 5));
   }
 
   readonly #actions: Record<Action, (name: NodeId, pick: number) => void> = {
-    deliver: (_, pick) => this.cluster.deliver(this.#place(pick)),
+    deliver: (_, pick) => this.cluster.deliver(this.#messageIndex(pick)),
     flow: (_, pick) => this.#flow(2 + (pick % 40)),
     sync: (name, pick) => this.cluster.sync(name, 1 + (pick % 3)),
     store: (name) => this.cluster.store(name),
     drop: (_, pick) => {
-      const dropped = this.cluster.network[this.#place(pick)];
+      const dropped = this.cluster.network[this.#messageIndex(pick)];
       this.cluster.drop((envelope) => envelope === dropped);
     },
     heartbeat: (name) => this.#fire(name, 'heartbeat'),
@@ -200,7 +200,7 @@ export class Player {
     });
     cluster.pass(500);
     for (const request of requests) {
-      check(cluster.answers.get(request)?.ok === true, `${request} is not done`);
+      check(cluster.replies.get(request)?.ok === true, `${request} is not done`);
     }
     for (const { id } of configuration) {
       const { commitIndex } = cluster.state(id);
@@ -213,7 +213,7 @@ export class Player {
     for (const [requestId, { node, request }] of cluster.pendingRequests) {
       // A former member does not hear how far the others are.
       const isLeftOut = request === 'read' && !configuration.some(({ id }) => id === node);
-      const isHeard = cluster.answers.has(requestId) || cluster.unheard.has(requestId) || isLeftOut;
+      const isHeard = cluster.replies.has(requestId) || cluster.unheard.has(requestId) || isLeftOut;
       check(isHeard, `${node} does not answer ${requestId}: ${JSON.stringify(request)}`);
     }
   }
@@ -253,7 +253,7 @@ export class Player {
     }
   }
 
-  #place(pick: number): number {
+  #messageIndex(pick: number): number {
     return pick % Math.max(1, this.cluster.network.length);
   }
 

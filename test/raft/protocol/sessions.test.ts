@@ -7,7 +7,7 @@ import { beat, broadcastMany, led, three } from './scenes.ts';
 function open(cluster: ProtocolCluster, name: NodeId, requestId: number): number {
   cluster.request(name, requestId, { type: 'open-session', limits: { maxSessions: 3, maxPendingMessages: 100 } });
   cluster.settle();
-  const reply = cluster.answers.get(requestId);
+  const reply = cluster.replies.get(requestId);
   return reply?.ok ? reply.session! : 0;
 }
 
@@ -30,7 +30,7 @@ describe('a session (dissertation, section 6.3)', () => {
       cluster.settle();
     }
     expect(cluster.delivered('c')).toEqual([`${session}.1`]);
-    expect([10, 11, 12].map((id) => cluster.answers.get(id))).toEqual([
+    expect([10, 11, 12].map((id) => cluster.replies.get(id))).toEqual([
       { ok: true, index: 3, position: 1 },
       { ok: true, index: 4, position: 1 },
       { ok: true, index: 5, position: 1 },
@@ -46,10 +46,10 @@ describe('a session (dissertation, section 6.3)', () => {
     cluster.timeout('b');
     send(cluster, 'b', 3, [session, 1, 0]);
     cluster.settle();
-    expect(cluster.answers.get(3)).toEqual({ ok: false, code: 'no-leader', definite: true });
+    expect(cluster.replies.get(3)).toEqual({ ok: false, code: 'no-leader', definite: true });
     send(cluster, 'c', 4, [session, 1, 0]);
     cluster.settle();
-    expect(cluster.answers.get(4)).toMatchObject({ ok: true, position: 1 });
+    expect(cluster.replies.get(4)).toMatchObject({ ok: true, position: 1 });
     expect(cluster.delivered('c')).toEqual([`${session}.1`]);
   });
 
@@ -61,7 +61,7 @@ describe('a session (dissertation, section 6.3)', () => {
     }
     cluster.settle();
     expect(cluster.delivered('b')).toEqual([3, 1, 2].map((sequence) => `${session}.${sequence}`));
-    expect(cluster.answers.get(14)).toMatchObject({ ok: true, position: 2 });
+    expect(cluster.replies.get(14)).toMatchObject({ ok: true, position: 2 });
   });
 
   it('forgets acknowledged messages, and does not deliver them again', () => {
@@ -76,7 +76,7 @@ describe('a session (dissertation, section 6.3)', () => {
     expect(cluster.state('b').applied.sessions).toEqual([
       { id: session, lastUsed: 6, maxPendingMessages: 100, acknowledged: 2, delivered: [{ sequence: 3, position: 3 }] },
     ]);
-    expect(cluster.answers.get(14)).toEqual({ ok: false, code: 'already-acknowledged', definite: false });
+    expect(cluster.replies.get(14)).toEqual({ ok: false, code: 'already-acknowledged', definite: false });
     expect(cluster.delivered('b')).toHaveLength(3);
   });
 
@@ -89,8 +89,8 @@ describe('a session (dissertation, section 6.3)', () => {
     send(cluster, 'a', 11, [first, 1, 0]);
     send(cluster, 'a', 12, [second, 1, 0]);
     cluster.settle();
-    expect(cluster.answers.get(11)).toMatchObject({ ok: true, position: 1 });
-    expect(cluster.answers.get(12)).toEqual({ ok: false, code: 'session-expired', definite: false });
+    expect(cluster.replies.get(11)).toMatchObject({ ok: true, position: 1 });
+    expect(cluster.replies.get(12)).toEqual({ ok: false, code: 'session-expired', definite: false });
     for (const name of three) {
       expect(cluster.state(name).applied.sessions.map(({ id }) => id)).toEqual([first, sessions[2], 6]);
     }
@@ -123,7 +123,7 @@ describe('a session (dissertation, section 6.3)', () => {
     cluster.settle();
     send(cluster, 'c', 100, [session, 1, 0]);
     cluster.settle();
-    expect(cluster.answers.get(100)).toMatchObject({ ok: true, position: 1 });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: true, position: 1 });
     expect(cluster.delivered('b')).toHaveLength(9);
   });
 
@@ -131,7 +131,7 @@ describe('a session (dissertation, section 6.3)', () => {
     const cluster = led(three);
     send(cluster, 'a', 1, [77, 1, 0]);
     cluster.settle();
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'session-expired', definite: false });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'session-expired', definite: false });
     expect(cluster.delivered('a')).toEqual([]);
   });
 });

@@ -18,7 +18,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
       cluster.settle();
       expect(cluster.leader).toBe('c');
       expect(cluster.state('c').term).toBe(2);
-      expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+      expect(cluster.replies.get(1)).toMatchObject({ ok: true });
     });
   }
 
@@ -44,11 +44,11 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     expect(inFlight(cluster)).not.toContain('a>c timeout-now');
     cluster.settle();
     expect(cluster.leader).toBe('c');
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
-    expect(cluster.answers.has(2)).toBe(false);
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.has(2)).toBe(false);
     cluster.network.push(present(forward, 'b has forwarded its request'));
     cluster.settle();
-    expect(cluster.answers.get(2)).toEqual({ ok: false, code: 'not-leader', definite: true });
+    expect(cluster.replies.get(2)).toEqual({ ok: false, code: 'not-leader', definite: true });
   });
 
   it('and a forwarded request whose response is lost fails after an election timeout', () => {
@@ -57,7 +57,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     cluster.drop(() => true);
     transfer(cluster, 'a', 100, 'c');
     cluster.pass(150);
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+    expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
   });
 
   it('to one node only, if the leader is being removed as well', () => {
@@ -103,7 +103,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     broadcastMany(cluster, 'a', 1);
     transfer(cluster, 'a', 100, 'c');
     cluster.pass(300);
-    expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: true });
+    expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: true });
     expect(cluster.leader).toBe('a');
     broadcastMany(cluster, 'a', 1);
     expect(cluster.delivered('b')).toHaveLength(2);
@@ -114,7 +114,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     cluster.crash('c');
     cluster.pass(1000);
     transfer(cluster, 'a', 100, 'c');
-    expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: true });
+    expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: true });
   });
 
   it('with an unknown outcome, if the target was sent TimeoutNow and is silent: it may still start an election', () => {
@@ -123,7 +123,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     const reported = [...cluster.network];
     cluster.drop(() => true);
     cluster.timeout('a');
-    expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: false });
+    expect(cluster.replies.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: false });
     cluster.network.push(...reported);
     cluster.settle();
     expect(cluster.leader).toBe('c');
@@ -138,11 +138,11 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     transfer(cluster, 'a', 5, 'b');
     cluster.request('a', 6, forcedChange(members('a', 'b')));
     for (const id of [3, 5, 6]) {
-      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'transferring', definite: true });
+      expect(cluster.replies.get(id)).toEqual({ ok: false, code: 'transferring', definite: true });
     }
     cluster.settle();
-    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
-    expect(cluster.answers.get(4)).toEqual({ ok: false, code: 'transferring', definite: true });
+    expect(cluster.replies.get(1)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(4)).toEqual({ ok: false, code: 'transferring', definite: true });
     expect(cluster.leader).toBe('c');
   });
 
@@ -154,9 +154,9 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     transfer(cluster, 'a', 3, 'x');
     transfer(cluster, 'a', 4, 'a');
     for (const id of [2, 3]) {
-      expect(cluster.answers.get(id)).toEqual({ ok: false, code: 'not-a-voter', definite: true });
+      expect(cluster.replies.get(id)).toEqual({ ok: false, code: 'not-a-voter', definite: true });
     }
-    expect(cluster.answers.get(4)).toMatchObject({ ok: true });
+    expect(cluster.replies.get(4)).toMatchObject({ ok: true });
   });
 
   it('by a request to any node', () => {
@@ -174,7 +174,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     cluster.timeout('b');
     cluster.settle();
     expect(cluster.leader).toBe('b');
-    expect(cluster.answers.get(100)).toMatchObject({ ok: false, code: 'transfer-failed' });
+    expect(cluster.replies.get(100)).toMatchObject({ ok: false, code: 'transfer-failed' });
   });
 
   it('but not to a node of another term or a candidate', () => {

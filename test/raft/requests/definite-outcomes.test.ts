@@ -66,19 +66,19 @@ const withoutReplies: Step = (state, event) => {
 describe('a node whose responses are lost', () => {
   it('detects from its own state that the members have changed, and that the leadership was transferred', async () => {
     const world = memoryWorld(2);
-    const asking = async (): Promise<void> => {
+    const throttleWith = async (): Promise<void> => {
       const [, second, third] = await led(world, { step: withoutReplies });
       await second.changeMembership({ voters: at(names.slice(0, 3)) }, { expected: second.status().members });
       expect(second.status()).toMatchObject({ members: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }] });
       await second.transferLeadership('n3');
       expect(third.status().role).toBe('leader');
     };
-    await world.clock.drive(asking());
+    await world.clock.drive(throttleWith());
   });
 
   it('knows the outcome of a message with a stamp, but not of others', async () => {
     const world = memoryWorld(3);
-    const asking = async (): Promise<void> => {
+    const throttleWith = async (): Promise<void> => {
       const [first, second] = await led(world, { step: withoutReplies });
       const { id: session } = await first.openSession();
       const stamp = { session, sequence: 1, acknowledged: 0 };
@@ -86,6 +86,6 @@ describe('a node whose responses are lost', () => {
       expect(await second.broadcast(bytes('m'), 500, stamp)).toBe(1);
       await expect(second.apply(bytes('m'), 500)).rejects.toMatchObject({ code: 'timeout', definite: false });
     };
-    await world.clock.drive(asking());
+    await world.clock.drive(throttleWith());
   });
 });

@@ -4,9 +4,9 @@ import type { Clock } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { Storage } from '../../../src/raft/storage/storage.ts';
 import { scaled } from '../../support/scale.ts';
-import * as lives from './storage-incarnation.ts';
+import * as helpers from './storage-incarnation.ts';
 
-const { appending, bytes, empty, everyEntry, StorageIncarnation: Incarnation, message, snapshotOf, writing } = lives;
+const { appending, bytes, empty, everyEntry, StorageIncarnation: Incarnation, message, snapshotOf, writing } = helpers;
 
 /** A storage location under test. */
 export interface StorageSubject {
@@ -15,7 +15,7 @@ export interface StorageSubject {
   /** Creates another storage at the same location. */
   storage(): Storage;
   /** Crashes every open storage, keeping only durable data. */
-  crash(opened: lives.StorageIncarnation): Promise<void>;
+  crash(opened: helpers.StorageIncarnation): Promise<void>;
   dispose(): Promise<void>;
 }
 
@@ -39,18 +39,18 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
 
     scenario('keeps the term, the vote and entries of every kind', async (use) => {
       await use.open();
-      await use.life.commit(writing(1, { term: 3, votedFor: null }));
+      await use.incarnation.commit(writing(1, { term: 3, votedFor: null }));
       expect(await use.durable()).toEqual({ ...empty, term: 3 });
-      await use.life.commit(writing(1, { term: 4, votedFor: 'b', entries: everyEntry(4) }));
+      await use.incarnation.commit(writing(1, { term: 4, votedFor: 'b', entries: everyEntry(4) }));
       expect(await use.durable()).toEqual({ ...empty, term: 4, votedFor: 'b', entries: everyEntry(4) });
-      await use.life.commit(appending(1, message(4, 'x'.repeat(5000))), appending(2, message(5, 'last')));
+      await use.incarnation.commit(appending(1, message(4, 'x'.repeat(5000))), appending(2, message(5, 'last')));
       const entries = [...everyEntry(4), message(4, 'x'.repeat(5000)), message(5, 'last')];
       expect(await use.durable()).toEqual({ ...empty, term: 5, votedFor: 'a', entries });
     });
 
     scenario('reports durable writes in order, and the last one always', async (use) => {
       await use.open();
-      const { life: incarnation } = use;
+      const { incarnation } = use;
       for (let write = 1; write <= 20; write++) {
         if (write % 5 === 0) {
           await incarnation.commit(appending(write, message(1, `${write}`)));
@@ -66,8 +66,8 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
 
     scenario('truncates as a write requests, even within a group commit', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, message(1, 'a'), message(1, 'b'), message(1, 'c')));
-      await use.life.commit(
+      await use.incarnation.commit(appending(1, message(1, 'a'), message(1, 'b'), message(1, 'c')));
+      await use.incarnation.commit(
         writing(2, { term: 2, votedFor: 'b', truncateFrom: 2, entries: [message(2, 'x')] }),
         appending(3, message(2, 'lost')),
         writing(4, { term: 3, votedFor: null, truncateFrom: 3 }),
@@ -75,13 +75,13 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       );
       const entries = [message(1, 'a'), message(2, 'x'), message(3, 'y')];
       expect(await use.durable()).toEqual({ ...empty, term: 3, votedFor: 'c', entries });
-      await use.life.commit(writing(1, { term: 4, truncateFrom: 1 }));
+      await use.incarnation.commit(writing(1, { term: 4, truncateFrom: 1 }));
       expect(await use.durable()).toEqual({ ...empty, term: 4, votedFor: 'a', entries: [] });
     });
 
     scenario('keeps a snapshot, and the entries after it', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, ...[1, 2, 3, 4, 5].map((at) => message(1, `${at}`))));
+      await use.incarnation.commit(appending(1, ...[1, 2, 3, 4, 5].map((at) => message(1, `${at}`))));
       const session = {
         id: 1,
         lastUsed: 2,
@@ -90,23 +90,23 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
         delivered: [{ sequence: 1, position: 2 }],
       };
       const snapshot = snapshotOf(3, 1, { sessions: [session] });
-      await use.life.save(snapshot, bytes(10));
+      await use.incarnation.save(snapshot, bytes(10));
       expect(await use.durable()).toEqual({
         term: 1,
         votedFor: 'a',
         snapshot,
         entries: [message(1, '4'), message(1, '5')],
       });
-      expect(await use.life.readAll(3, 4)).toEqual([...bytes(10)]);
-      await use.life.commit(appending(1, message(1, '6')));
+      expect(await use.incarnation.readAll(3, 4)).toEqual([...bytes(10)]);
+      await use.incarnation.commit(appending(1, message(1, '6')));
       expect((await use.durable()).entries).toEqual([message(1, '4'), message(1, '5'), message(1, '6')]);
     });
 
     scenario('reads any part of a snapshot, and says where it ends', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, message(1), message(1)));
+      await use.incarnation.commit(appending(1, message(1), message(1)));
       const data = bytes(200_000);
-      await use.life.save(snapshotOf(2, 1), data);
+      await use.incarnation.save(snapshotOf(2, 1), data);
       for (const [offset, maxBytes] of [
         ...[
           [0, 1],
@@ -122,68 +122,68 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
           [0, 0],
         ],
       ] as [number, number][]) {
-        const chunk = await use.life.read(2, offset, maxBytes);
+        const chunk = await use.incarnation.read(2, offset, maxBytes);
         const same = Buffer.compare(chunk?.data ?? bytes(1), data.slice(offset, offset + maxBytes)) === 0;
         expect([same, chunk?.last], `${offset}`).toEqual([true, offset + maxBytes >= data.length]);
       }
-      expect(await use.life.read(1, 0, 10)).toBeNull();
-      await use.life.save(snapshotOf(1, 1), new Uint8Array(0));
-      expect(await use.life.read(1, 0, 10)).toEqual({ data: new Uint8Array(0), last: true });
+      expect(await use.incarnation.read(1, 0, 10)).toBeNull();
+      await use.incarnation.save(snapshotOf(1, 1), new Uint8Array(0));
+      expect(await use.incarnation.read(1, 0, 10)).toEqual({ data: new Uint8Array(0), last: true });
     });
 
     scenario('keeps the newest two snapshots', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, ...[1, 2, 3, 4].map((at) => message(1, `${at}`))));
+      await use.incarnation.commit(appending(1, ...[1, 2, 3, 4].map((at) => message(1, `${at}`))));
       for (const index of [1, 2, 4]) {
-        await use.life.save(snapshotOf(index, 1), bytes(10, index));
+        await use.incarnation.save(snapshotOf(index, 1), bytes(10, index));
       }
-      await use.life.save(snapshotOf(3, 1), bytes(10, 3));
+      await use.incarnation.save(snapshotOf(3, 1), bytes(10, 3));
       for (const _ of [1, 2]) {
-        const retained = await Promise.all([1, 2, 3, 4].map((index) => use.life.readAll(index, 100)));
+        const retained = await Promise.all([1, 2, 3, 4].map((index) => use.incarnation.readAll(index, 100)));
         expect(retained).toEqual([null, null, [...bytes(10, 3)], [...bytes(10, 4)]]);
         expect((await use.durable()).snapshot?.index).toBe(4);
       }
-      await use.life.save(snapshotOf(4, 1, { position: 1 }), bytes(3));
+      await use.incarnation.save(snapshotOf(4, 1, { position: 1 }), bytes(3));
       expect((await use.durable()).snapshot?.position).toBe(1);
-      expect(await use.life.readAll(4, 100)).toEqual([...bytes(3)]);
+      expect(await use.incarnation.readAll(4, 100)).toEqual([...bytes(3)]);
     });
 
     scenario('takes a snapshot in chunks, and completes it with the last one', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, message(1, 'a')));
+      await use.incarnation.commit(appending(1, message(1, 'a')));
       const snapshot = snapshotOf(7, 2);
-      await use.life.receive(snapshot, 0, bytes(100_000), false);
-      expect(await use.life.read(7, 0, 10)).toBeNull();
+      await use.incarnation.receive(snapshot, 0, bytes(100_000), false);
+      expect(await use.incarnation.read(7, 0, 10)).toBeNull();
       // The leader began anew.
-      await use.life.receive(snapshot, 0, bytes(70_000, 1), false);
-      await use.life.receive(snapshot, 70_000, bytes(10, 2), false);
-      await use.life.receive(snapshot, 70_010, bytes(5, 3), true);
+      await use.incarnation.receive(snapshot, 0, bytes(70_000, 1), false);
+      await use.incarnation.receive(snapshot, 70_000, bytes(10, 2), false);
+      await use.incarnation.receive(snapshot, 70_010, bytes(5, 3), true);
       const data = [...bytes(70_000, 1), ...bytes(10, 2), ...bytes(5, 3)];
-      expect(await use.life.readAll(7, 50_000)).toEqual(data);
+      expect(await use.incarnation.readAll(7, 50_000)).toEqual(data);
       expect(await use.durable()).toEqual({ term: 1, votedFor: 'a', snapshot, entries: [] });
-      expect(await use.life.readAll(7, 50_000)).toEqual(data);
-      await use.life.receive(snapshotOf(8, 2), 0, bytes(3), true);
-      expect(await use.life.readAll(8, 2)).toEqual([...bytes(3)]);
+      expect(await use.incarnation.readAll(7, 50_000)).toEqual(data);
+      await use.incarnation.receive(snapshotOf(8, 2), 0, bytes(3), true);
+      expect(await use.incarnation.readAll(8, 2)).toEqual([...bytes(3)]);
     });
 
     scenario('discards a snapshot whose last chunk never arrived', async (use) => {
       await use.open();
-      await use.life.receive(snapshotOf(7, 2), 0, bytes(100), false);
+      await use.incarnation.receive(snapshotOf(7, 2), 0, bytes(100), false);
       expect(await use.durable()).toEqual(empty);
-      expect(await use.life.read(7, 0, 10)).toBeNull();
-      await use.life.receive(snapshotOf(7, 2), 0, bytes(50), true);
+      expect(await use.incarnation.read(7, 0, 10)).toBeNull();
+      await use.incarnation.receive(snapshotOf(7, 2), 0, bytes(50), true);
       expect((await use.durable()).snapshot?.index).toBe(7);
     });
 
     scenario('restarts the log after a snapshot as a write requests', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, message(1, 'a'), message(1, 'b'), message(1, 'c')));
+      await use.incarnation.commit(appending(1, message(1, 'a'), message(1, 'b'), message(1, 'c')));
       const snapshot = snapshotOf(2, 5);
-      await use.life.receive(snapshot, 0, bytes(10), true);
-      await use.life.commit(writing(2, { term: 5, votedFor: 'b', restartAfter: { index: 2, term: 5 } }));
+      await use.incarnation.receive(snapshot, 0, bytes(10), true);
+      await use.incarnation.commit(writing(2, { term: 5, votedFor: 'b', restartAfter: { index: 2, term: 5 } }));
       expect(await use.durable()).toEqual({ term: 5, votedFor: 'b', snapshot, entries: [] });
-      await use.life.commit(appending(1, message(5, 'x'), message(5, 'y')));
-      await use.life.commit(writing(2, { term: 6, truncateFrom: 4, entries: [message(6, 'z')] }));
+      await use.incarnation.commit(appending(1, message(5, 'x'), message(5, 'y')));
+      await use.incarnation.commit(writing(2, { term: 6, truncateFrom: 4, entries: [message(6, 'z')] }));
       expect(await use.durable()).toEqual({
         term: 6,
         votedFor: 'a',
@@ -200,11 +200,11 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
     ] as const) {
       scenario(`beside a snapshot that the log does not know of there is ${title}`, async (use) => {
         await use.open();
-        await use.life.commit(appending(1, message(1, 'a'), message(1, 'b'), message(2, 'c')));
-        await use.life.receive(snapshot, 0, bytes(10), true);
+        await use.incarnation.commit(appending(1, message(1, 'a'), message(1, 'b'), message(2, 'c')));
+        await use.incarnation.receive(snapshot, 0, bytes(10), true);
         expect(await use.durable()).toEqual({ term: 2, votedFor: 'a', snapshot, entries });
         // Either way the log continues from there.
-        await use.life.commit(appending(1, message(3, 'd')));
+        await use.incarnation.commit(appending(1, message(3, 'd')));
         const more = { term: 3, votedFor: 'a', snapshot, entries: [...entries, message(3, 'd')] };
         expect(await use.durable()).toEqual(more);
         expect(await use.durable()).toEqual(more);
@@ -213,7 +213,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
 
     scenario('stays locked until it is closed', async (use) => {
       await use.open();
-      await use.life.commit(appending(1, message(1, 'a')));
+      await use.incarnation.commit(appending(1, message(1, 'a')));
       const other = new Incarnation(use.subject.clock, use.subject.storage());
       const rejection: ChaosError = await other.open().then(
         () => expect.unreachable(),
@@ -221,9 +221,9 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       );
       expect(rejection.code).toBe('directory-in-use');
       expect(rejection.remedy).toMatch(/\w/);
-      await use.life.commit(appending(2, message(1, 'b')));
-      use.life.storage.append(appending(3, message(1, 'c')));
-      await use.life.close();
+      await use.incarnation.commit(appending(2, message(1, 'b')));
+      use.incarnation.storage.append(appending(3, message(1, 'c')));
+      await use.incarnation.close();
       expect((await use.open()).durable.entries.slice(0, 2)).toEqual([message(1, 'a'), message(1, 'b')]);
     });
 
@@ -239,7 +239,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
           });
           order.push(`${title} returned`);
         });
-      const { storage } = use.life;
+      const { storage } = use.incarnation;
       await call('save', (done) =>
         storage.saveSnapshot({ snapshot: snapshotOf(1, 1), offset: 0, data: bytes(1), last: true }, done),
       );
@@ -264,19 +264,19 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
 /** Random incarnations, each of which awaits all its operations. */
 async function randomIncarnations(use: Use, seed: number): Promise<void> {
   const random = seededRandom(seed);
-  let contents = lives.nothing;
+  let contents = helpers.nothing;
   for (let incarnation = 0; incarnation < 5; incarnation++) {
     const found = (await use.again()).durable;
-    expect(lives.textOf(found), `seed ${seed}`).toBe(lives.textOf(lives.recovered(contents)));
+    expect(helpers.textOf(found), `seed ${seed}`).toBe(helpers.textOf(helpers.recovered(contents)));
     const { snapshot, entries } = found;
     if (snapshot !== null) {
       contents = { ...contents, start: snapshot, entries };
     }
     const writes: Promise<void>[] = [];
     for (let write = 1, count = random.integer(1, 30); write <= count; write++) {
-      const next = lives.drawWrite(random, write, contents);
-      contents = lives.applied(contents, next);
-      writes.push(use.life.commit(next));
+      const next = helpers.drawWrite(random, write, contents);
+      contents = helpers.applied(contents, next);
+      writes.push(use.incarnation.commit(next));
       if (random.integer(0, 3) === 0) {
         await writes.at(-1);
       }
@@ -290,20 +290,20 @@ async function randomIncarnations(use: Use, seed: number): Promise<void> {
           continue;
         }
         const stored = snapshotOf(index, own.term);
-        await use.life.save(stored, bytes(random.integer(0, 3000), index));
+        await use.incarnation.save(stored, bytes(random.integer(0, 3000), index));
         contents = { ...contents, snapshots: [...contents.snapshots, stored] };
       } else if (random.integer(0, 9) === 0) {
         await writes.at(-1);
         const stored = snapshotOf(lastIndex + random.integer(1, 10), contents.term);
-        await use.life.receive(stored, 0, bytes(random.integer(0, 3000), stored.index), true);
+        await use.incarnation.receive(stored, 0, bytes(random.integer(0, 3000), stored.index), true);
         contents = { ...contents, snapshots: [...contents.snapshots, stored] };
         write += 1;
         const restart = writing(write, {
           term: contents.term,
           restartAfter: { index: stored.index, term: stored.term },
         });
-        contents = lives.applied(contents, restart);
-        writes.push(use.life.commit(restart));
+        contents = helpers.applied(contents, restart);
+        writes.push(use.incarnation.commit(restart));
       }
     }
     await Promise.all(writes);
@@ -313,17 +313,17 @@ async function randomIncarnations(use: Use, seed: number): Promise<void> {
 /** One location and its currently open storage. */
 class Use {
   readonly subject: StorageSubject;
-  life: lives.StorageIncarnation;
+  incarnation: helpers.StorageIncarnation;
 
   constructor(subject: StorageSubject) {
     this.subject = subject;
-    this.life = new Incarnation(subject.clock, subject.storage());
+    this.incarnation = new Incarnation(subject.clock, subject.storage());
   }
 
   async open() {
-    this.life = new Incarnation(this.subject.clock, this.subject.storage());
+    this.incarnation = new Incarnation(this.subject.clock, this.subject.storage());
     this.#opened = true;
-    return await this.life.open();
+    return await this.incarnation.open();
   }
 
   #opened = false;
@@ -331,7 +331,7 @@ class Use {
   /** The contents after a crash. */
   async again() {
     if (this.#opened) {
-      await this.subject.crash(this.life);
+      await this.subject.crash(this.incarnation);
     }
     return await this.open();
   }

@@ -70,7 +70,13 @@ describe('what is reported durable survives', () => {
     readonly durable: number;
   }
 
-  async function live(world: MemoryWorld, host: MemoryHost, seed: number, incarnation: number, before: Guarantees) {
+  async function runIncarnation(
+    world: MemoryWorld,
+    host: MemoryHost,
+    seed: number,
+    incarnation: number,
+    before: Guarantees,
+  ) {
     const random = seededRandom(seed).fork(`life ${incarnation}`);
     const storage = begin(host);
     let result: RecoveredState | null = null;
@@ -109,7 +115,7 @@ describe('what is reported durable survives', () => {
     const host = world.host('n');
     let before: Guarantees = { states: [nothing], durable: 0 };
     for (let incarnation = 0; incarnation < 6; incarnation++) {
-      before = await live(world, host, seed, incarnation, before);
+      before = await runIncarnation(world, host, seed, incarnation, before);
       if (world.random.integer(0, 2) === 0) {
         host.crash();
       } else {

@@ -28,7 +28,7 @@ describe('a power failure at any moment', () => {
         cuts.add(change);
         for (const cut of cuts.cuts(random, settings)) {
           count += 1;
-          const where = `life ${seed}, change ${at} (${change.kind}), ${cut.kept}`;
+          const where = `seed ${seed}, change ${at} (${change.kind}), ${cut.kept}`;
           if (count % cutAgainEvery !== 0) {
             await startAfter(cut, possible, where);
           } else {
@@ -36,7 +36,7 @@ describe('a power failure at any moment', () => {
           }
         }
       }
-      process.stdout.write(`power cuts, life ${seed}: ${count} at ${moments.length} changes of the disk\n`);
+      process.stdout.write(`power cuts, seed ${seed}: ${count} at ${moments.length} changes of the disk\n`);
     },
   );
 });
@@ -50,7 +50,7 @@ async function startAfter(
   possible: ReadonlySet<string>,
   where: string,
   changed?: (change: DiskChange) => void,
-): Promise<{ readonly life: StorageIncarnation; readonly found: DurableState }> {
+): Promise<{ readonly incarnation: StorageIncarnation; readonly found: DurableState }> {
   const incarnation = incarnationOn(new PlainDisk(cut.files, changed));
   const { durable: found } = await incarnation.open().catch((error) => {
     throw new Error(`${where}: ${error.message}`);
@@ -65,7 +65,7 @@ async function startAfter(
       expect.unreachable(`${where}: data`);
     }
   }
-  return { life: incarnation, found };
+  return { incarnation, found };
 }
 
 /** Starts, writes once, and starts after every cut in between. Returns how many cuts that were. */
@@ -74,7 +74,7 @@ async function startAndCut(cut: Cut, possible: ReadonlySet<string>, where: strin
   const moments: { readonly change: DiskChange; readonly writes: 0 | 1; readonly durable: boolean }[] = [];
   let [writes, durable]: [0 | 1, boolean] = [0, false];
   const record = (change: DiskChange): void => void moments.push({ change, writes, durable });
-  const { life: incarnation, found } = await startAfter(cut, possible, where, record);
+  const { incarnation, found } = await startAfter(cut, possible, where, record);
   writes = 1;
   const entry = message(found.term, 'written after the cut');
   await incarnation.commit(appending(1, entry));

@@ -156,7 +156,7 @@ function mayBeCut(
   }
   const indices = [...files.keys()].map((name) => Number(/^snapshot-([0-9]+)/.exec(name)?.[1] ?? 0));
   for (const [name, content] of files) {
-    // Older snapshots are read when they are asked for, a segment that was only made ready has
+    // Older snapshots are read when they are requested, a segment that was only made ready has
     // nothing, and one that is missing had to be noticed unless a snapshot has made it needless.
     const matters = name.startsWith('log-') ? name < tail.name : name === `snapshot-${Math.max(...indices)}.snap`;
     if (matters && Buffer.compare(content, damaged.get(name) ?? content) !== 0) {

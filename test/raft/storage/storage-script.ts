@@ -93,19 +93,19 @@ export class Script {
   readonly guarantees = new Guarantees();
   readonly disk: PlainDisk;
   readonly #random: Random;
-  #life: StorageIncarnation;
+  #incarnation: StorageIncarnation;
   #given = 0;
 
   /** `changed` is called for each change of the disk. */
   constructor(random: Random, changed: (change: DiskChange) => void = () => {}) {
     this.#random = random;
     this.disk = new PlainDisk(new Map(), changed);
-    this.#life = incarnationOn(this.disk);
+    this.#incarnation = incarnationOn(this.disk);
   }
 
   /** All states that recovery may find now, as strings. */
   possible(): Set<string> {
-    this.guarantees.durable(this.#life.durable.at(-1) ?? 0);
+    this.guarantees.durable(this.#incarnation.durable.at(-1) ?? 0);
     return this.guarantees.possible();
   }
 
@@ -122,20 +122,20 @@ export class Script {
       } else {
         await this.#restart();
       }
-      if (this.#life.failed.length > 0) {
-        throw this.#life.failed[0]!;
+      if (this.#incarnation.failed.length > 0) {
+        throw this.#incarnation.failed[0]!;
       }
     }
   }
 
   async close(): Promise<void> {
-    await this.#life.close();
+    await this.#incarnation.close();
   }
 
   async #open(): Promise<void> {
     this.guarantees.durable(this.#given);
-    this.#life = incarnationOn(this.disk);
-    const { durable } = await this.#life.open();
+    this.#incarnation = incarnationOn(this.disk);
+    const { durable } = await this.#incarnation.open();
     this.#given = 0;
     if (!this.possible().has(textOf(durable))) {
       throw new Error(`found what was not written: ${textOf(durable)}`);
@@ -146,7 +146,7 @@ export class Script {
 
   #give(write: Write): Promise<void> {
     this.guarantees.given(write);
-    return this.#life.commit(write);
+    return this.#incarnation.commit(write);
   }
 
   async #write(count: number): Promise<void> {
@@ -173,7 +173,7 @@ export class Script {
     }
     const snapshot = snapshotOf(index, own.term);
     this.guarantees.storing(snapshot);
-    const saved = this.#life
+    const saved = this.#incarnation
       .save(snapshot, bytes(this.#random.integer(0, 900), index))
       .then(() => this.guarantees.stored());
     await this.#write(this.#random.integer(1, 4));
@@ -185,15 +185,15 @@ export class Script {
     const snapshot = snapshotOf(start.index + entries.length + this.#random.integer(1, 5), term);
     const data = bytes(this.#random.integer(1, 900), snapshot.index);
     if (this.#random.integer(0, 2) === 0) {
-      await this.#life.receive(snapshot, 0, data, false);
+      await this.#incarnation.receive(snapshot, 0, data, false);
     }
     const half = this.#random.integer(1, data.length);
     if (half < data.length) {
-      await this.#life.receive(snapshot, 0, data.subarray(0, half), false);
+      await this.#incarnation.receive(snapshot, 0, data.subarray(0, half), false);
     }
     this.guarantees.storing(snapshot);
     const offset = half < data.length ? half : 0;
-    await this.#life.receive(snapshot, offset, data.subarray(offset), true);
+    await this.#incarnation.receive(snapshot, offset, data.subarray(offset), true);
     this.guarantees.stored();
     this.#given += 1;
     const restartAfter = { index: snapshot.index, term: snapshot.term };
@@ -202,7 +202,7 @@ export class Script {
   }
 
   async #restart(): Promise<void> {
-    await this.#life.close();
+    await this.#incarnation.close();
     await this.#open();
   }
 }

@@ -132,7 +132,7 @@ export class Scene {
       this.#changes(cluster);
     }
     const messages = happen(cluster);
-    return [...this.#changes(cluster), ...messages, ...this.#answers(cluster)];
+    return [...this.#changes(cluster), ...messages, ...this.#replies(cluster)];
   }
 
   #changes(cluster: ProtocolCluster): string[] {
@@ -144,16 +144,16 @@ export class Scene {
     });
   }
 
-  #answers(cluster: ProtocolCluster): string[] {
-    const fresh = [...cluster.answers].filter(([requestId]) => !this.#replied.has(requestId));
+  #replies(cluster: ProtocolCluster): string[] {
+    const fresh = [...cluster.replies].filter(([requestId]) => !this.#replied.has(requestId));
     return fresh.map(([requestId, reply]) => {
       this.#replied.add(requestId);
       return `answer to ${this.#requests[requestId - 1]}: ${formatReply(reply)}`;
     });
   }
 
-  #submit(request: string, ask: (cluster: ProtocolCluster, requestId: number) => void): string[] {
-    return this.#watch((cluster) => ask(cluster, this.#requests.push(request)));
+  #submit(request: string, send: (cluster: ProtocolCluster, requestId: number) => void): string[] {
+    return this.#watch((cluster) => send(cluster, this.#requests.push(request)));
   }
 
   #request(name: NodeId, args: string, request: Request): string[] {

@@ -205,7 +205,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
 
     scenario('is silent once it is stopped', async (cluster) => {
       const { a, b } = await cluster.pair();
-      const heard = [a.received.length, b.received.length];
+      const received = [a.received.length, b.received.length];
       a.transport.send('b', word(1));
       b.transport.send('a', word(2));
       b.transport.stop();
@@ -213,8 +213,8 @@ export function transportConformance(name: string, make: () => TransportSubject 
       b.transport.send('a', word(3));
       a.transport.send('b', word(4));
       await cluster.settle();
-      expect(b.received).toHaveLength(heard[1]!);
-      expect(a.received.length).toBeLessThanOrEqual(heard[0]! + 1);
+      expect(b.received).toHaveLength(received[1]!);
+      expect(a.received.length).toBeLessThanOrEqual(received[0]! + 1);
       expect(b.dropped).toEqual([b.dropped.at(-1)]);
     });
   });
@@ -276,8 +276,8 @@ class Cluster {
    */
   async meet(from: Member, to: Member): Promise<void> {
     const { length } = to.received;
-    const heard = (): boolean => to.received.slice(length).some((item) => item.from === from.id);
-    while (!heard()) {
+    const received = (): boolean => to.received.slice(length).some((item) => item.from === from.id);
+    while (!received()) {
       from.transport.send(to.id, word(0));
       await sleep(this.#subject.clock, 10);
     }

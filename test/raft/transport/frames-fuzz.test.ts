@@ -140,7 +140,7 @@ describe('a reader', () => {
     const long = encodeFrame({
       kind: 'message',
       number: 1,
-      message: { kind: 'forward', term: 1, requests: [ask(new Uint8Array(4 * 1024 * 1024))] },
+      message: { kind: 'forward', term: 1, requests: [request(new Uint8Array(4 * 1024 * 1024))] },
     });
     const reader = new FrameReader(maxFrameBytes);
     let taken = 0;
@@ -154,4 +154,5 @@ describe('a reader', () => {
   });
 });
 
-const ask = (payload: Uint8Array) => ({ requestId: 1, request: { type: 'broadcast', payload, stamp: null } }) as const;
+const request = (payload: Uint8Array) =>
+  ({ requestId: 1, request: { type: 'broadcast', payload, stamp: null } }) as const;

@@ -20,8 +20,8 @@ function taken(reader: FrameReader, chunk: Uint8Array): Frame[] {
 /** Reads the stream in chunks, split at these offsets. */
 function readInChunks(stream: Uint8Array, cuts: readonly number[]): Frame[] {
   const reader = new FrameReader(maxFrameBytes);
-  const places = [0, ...cuts.map((cut) => cut % (stream.length + 1)), stream.length].toSorted((a, b) => a - b);
-  return places.slice(1).flatMap((end, index) => taken(reader, stream.slice(places[index], end)));
+  const offsets = [0, ...cuts.map((cut) => cut % (stream.length + 1)), stream.length].toSorted((a, b) => a - b);
+  return offsets.slice(1).flatMap((end, index) => taken(reader, stream.slice(offsets[index], end)));
 }
 
 const malformed = expect.objectContaining({ code: 'malformed' });

@@ -60,7 +60,7 @@ describe('a non-member', () => {
         configurationIndex: highest,
       };
       for (const toDirectoryId of [null, 1]) {
-        await nodes.say(names, (to) => [{ ...greeting, to, toDirectoryId }, ...messages]);
+        await nodes.send(names, (to) => [{ ...greeting, to, toDirectoryId }, ...messages]);
       }
       await worksOn(nodes, rafts, 1);
       await nodes.stop(...names);

@@ -19,7 +19,7 @@ import { addressOf, bytesOf, directories, forward, hello, numbersOf, pass, port,
 /** A client that connects to b over the in-memory network. */
 function probe(world: MemoryWorld, host = 'elsewhere') {
   const { network } = world.host(host).start();
-  return (...frames: Frame[]): { readonly connection: Connection; open: boolean; heard: number } => {
+  return (...frames: Frame[]): { readonly connection: Connection; open: boolean; received: number } => {
     const connection = network.connect(
       { host: 'b', port },
       {
@@ -29,14 +29,14 @@ function probe(world: MemoryWorld, host = 'elsewhere') {
           }
         },
         received: (bytes) => {
-          visit.heard += bytes.length;
+          visit.received += bytes.length;
         },
         closed: () => {
           visit.open = false;
         },
       },
     );
-    const visit = { connection, open: true, heard: 0 };
+    const visit = { connection, open: true, received: 0 };
     return visit;
   };
 }
@@ -53,7 +53,7 @@ const pingLength = bytesOf({ kind: 'ping', sequence: 0 }).length;
  * The network of a node, noting the length of what it writes, but for pings, to the connections
  * that it opens.
  */
-function noting(network: Network): { network: Network; writes: number[] } {
+function recording(network: Network): { network: Network; writes: number[] } {
   const writes: number[] = [];
   const connect: Network['connect'] = (address, events) => {
     const connection = network.connect(address, events);
@@ -72,7 +72,7 @@ function noting(network: Network): { network: Network; writes: number[] } {
 async function notedPair(world: MemoryWorld) {
   const b = start(world, 'b', ['a']);
   const { clock, network } = world.host('a').start();
-  const noted = noting(network);
+  const noted = recording(network);
   const listen = { host: 'a', port };
   const settings = { clusterId: 'cluster', id: 'a', boot: 1, listen, address: addressOf('a') };
   const transport = new PeerTransport(clock, noted.network, settings, directories(clock));
@@ -178,7 +178,7 @@ describe('an inbound connection', () => {
     world.network.heal('b', 'elsewhere');
     await pass(world, 10_000);
     expect(visit.open).toBe(false);
-    expect(visit.heard).toBeLessThan(2 * maxUnreadReplyBytes);
+    expect(visit.received).toBeLessThan(2 * maxUnreadReplyBytes);
   });
 
   it('is accepted although others open idle connections', { tags: 'slow' }, async () => {

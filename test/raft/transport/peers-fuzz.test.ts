@@ -74,15 +74,15 @@ describe('a transport that receives garbage', () => {
     const random = seededRandom(1);
     const a = start(world, 'a', ['b']);
     const b = start(world, 'b', ['a', 'c', 'd']);
-    const say = badPeer(world, random.fork('answers'));
+    const send = badPeer(world, random.fork('answers'));
     await pass(world, 500);
     const output: number[] = [];
     for (let round = 1; round <= rounds; round++) {
-      say(writeGarbage(random));
+      send(writeGarbage(random));
       await pass(world, 5);
       const { stream, numbers } = validStream(random, (output.at(-1) ?? 0) + 1);
       output.push(...numbers);
-      const visit = say(stream);
+      const visit = send(stream);
       a.transport.send('b', forward(round));
       b.transport.send('a', forward(round));
       b.transport.send('c', forward(round));

@@ -30,7 +30,7 @@ interface Node {
 
 async function start(id: string, network: Network, memory = directories(clock)): Promise<Node> {
   let address = '';
-  const noting: Network = {
+  const recording: Network = {
     ...network,
     listen: (where, accept, done) =>
       network.listen(where, accept, (outcome) => {
@@ -43,7 +43,7 @@ async function start(id: string, network: Network, memory = directories(clock)):
   const listen = { host: '127.0.0.1', port: 0 };
   const transport = new PeerTransport(
     clock,
-    noting,
+    recording,
     { clusterId: 'cluster', id, boot: 1, listen, address: `${id}:1` },
     memory,
   );
@@ -142,13 +142,13 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     const b = await start('b', tlsNetwork(proofOfB));
     const port = Number(b.address.split(':')[1]);
     const socket: TLSSocket = tlsConnect({ host: '127.0.0.1', port, rejectUnauthorized: false });
-    let heard = 0;
+    let received = 0;
     socket.on('data', (bytes) => {
-      heard += bytes.length;
+      received += bytes.length;
     });
     const error = await new Promise<Error & { code?: string }>((resolve) => void socket.on('error', resolve));
     expect(error.code).toBe('ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED');
-    expect(heard).toBe(0);
+    expect(received).toBe(0);
     expect(b.noticed).toEqual([]);
   });
 

@@ -18,7 +18,7 @@ async function replies(
   hello: Uint8Array,
 ): Promise<(Frame | { readonly kind: 'closed' })[]> {
   const { network } = world.host(from).start();
-  const heard: (Frame | { readonly kind: 'closed' })[] = [];
+  const received: (Frame | { readonly kind: 'closed' })[] = [];
   const reader = new FrameReader(maxFrameBytes);
   const connection = network.connect(
     { host: 'b', port },
@@ -27,14 +27,14 @@ async function replies(
       received: (chunk) => {
         reader.push(chunk);
         for (let item = reader.next(); item !== null; item = reader.next()) {
-          heard.push(item);
+          received.push(item);
         }
       },
-      closed: () => void heard.push({ kind: 'closed' }),
+      closed: () => void received.push({ kind: 'closed' }),
     },
   );
   await pass(world, 100);
-  return heard;
+  return received;
 }
 
 /** Frames of version 5. If these bytes change, the protocol needs a new version. */

@@ -137,7 +137,7 @@ describe.skipIf(chromiumPath === false)('the diagram in a browser', () => {
     expect(await parameter(page, 'from'), 'the range follows the cursor').toBe('11.45');
   });
 
-  it('shows routine steps on demand, and says where they are left out', async () => {
+  it('shows routine steps on demand, and reports where they are left out', async () => {
     const { page } = await open('#at=12');
     expect(await row(page, 'heartbeat').count()).toBe(0);
     await page.check('#diagram-routine');

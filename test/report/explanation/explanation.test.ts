@@ -55,7 +55,7 @@ const emptyFocus: AnomalyFocus = { anomaly, fromNs: 0, untilNs: 0, rule: null, o
 function builderFor(focus: AnomalyFocus): ExplanationBuilder {
   return new ExplanationBuilder(
     focus,
-    (tell) => new RaftExplainer(new ClusterView(nodes, { isExact: true }), 300, focus, tell),
+    (emit) => new RaftExplainer(new ClusterView(nodes, { isExact: true }), 300, focus, emit),
   );
 }
 
@@ -193,8 +193,8 @@ describe('an explanation', () => {
   });
 
   it('ignores stale pre-votes, and does not flag a node killed before it could campaign', () => {
-    const asks: TimedEvent = [2, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n2', term: 3 })];
-    const answer = (term: number): TimedEvent => [
+    const preVoteRequest: TimedEvent = [2, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n2', term: 3 })];
+    const response = (term: number): TimedEvent => [
       3,
       'n1',
       message('receive', 'prevote', { from: 'n2', to: 'n1', granted: true, term }),
@@ -203,10 +203,10 @@ describe('an explanation', () => {
     const laterEvent: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3', term: 3 })];
     const starts: TimedEvent = [900, 'n1', { event: 'start', members: nodes, wallMs: 0 }];
     const wrong = (...events: readonly TimedEvent[]) =>
-      wrongSteps(explain([considers, asks, ...events], writing(9, 1000)));
-    expect(wrong(answer(2), laterEvent)).toEqual([]);
-    expect(wrong(answer(3), starts, recovered(901, 'n1', { term: 2 }))).toEqual([]);
-    expect(wrong(answer(3), laterEvent)).toHaveLength(1);
+      wrongSteps(explain([considers, preVoteRequest, ...events], writing(9, 1000)));
+    expect(wrong(response(2), laterEvent)).toEqual([]);
+    expect(wrong(response(3), starts, recovered(901, 'n1', { term: 2 }))).toEqual([]);
+    expect(wrong(response(3), laterEvent)).toHaveLength(1);
   });
 
   it('resets a restarted node to its persisted state', () => {
@@ -249,17 +249,17 @@ describe('an explanation', () => {
 
   describe('a follower that acknowledges', () => {
     const acknowledged = (index: number, ...events: readonly TimedEvent[]) => {
-      const answer = { index, from: 'n2', to: 'n1' };
+      const response = { index, from: 'n2', to: 'n1' };
       const steps = explain(
         [
           ...elected(1, 'n1', 2),
           [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }],
           write,
           ...events,
-          [12, 'n2', message('send', 'append-accepted', answer)],
+          [12, 'n2', message('send', 'append-accepted', response)],
           // A `durable` line may come after the message that relies on it.
           ...events.flatMap(([ms, ...rest]): TimedEvent[] => (rest[1].event === 'durable' ? [[ms, ...rest]] : [])),
-          [13, 'n1', message('receive', 'append-accepted', answer)],
+          [13, 'n1', message('receive', 'append-accepted', response)],
         ],
         writing(9, 14),
       );
@@ -289,12 +289,12 @@ describe('an explanation', () => {
   it('reports the acknowledged snapshot index each time that a snapshot is sent', () => {
     const exchange = (ms: number): TimedEvent[] => {
       const sent = { id: `s${ms}`, index: 12 };
-      const answer = { id: `a${ms}`, index: 11, from: 'n2', to: 'n1' };
+      const response = { id: `a${ms}`, index: 11, from: 'n2', to: 'n1' };
       return [
         [ms, 'n1', message('send', 'install-snapshot', sent)],
         [ms + 1, 'n2', message('receive', 'install-snapshot', sent)],
-        [ms + 2, 'n2', message('send', 'append-accepted', answer)],
-        [ms + 3, 'n1', message('receive', 'append-accepted', answer)],
+        [ms + 2, 'n2', message('send', 'append-accepted', response)],
+        [ms + 3, 'n1', message('receive', 'append-accepted', response)],
       ];
     };
     const all = Array.from({ length: 40 }, (_, at) => exchange(10 * at + 10)).flat();
@@ -398,7 +398,7 @@ describe('an explanation', () => {
     expect(sent.map(({ text }) => text)).toMatchSnapshot();
   });
 
-  it('tells when a message arrived after the anomaly, and leaves out what else happened then', () => {
+  it('reports when a message arrived after the anomaly, and leaves out what else happened then', () => {
     const entry = { index: 7, entries: 1 };
     const sent: TimedEvent = [11, 'n1', message('send', 'append-entries', entry)];
     const later: TimedEvent[] = [[1511, 'n2', message('receive', 'append-entries', entry)], ...elected(1600, 'n2', 3)];
@@ -420,7 +420,7 @@ describe('an explanation', () => {
     ]);
   });
 
-  it('names the node that answered if another was asked', () => {
+  it('names the node that responded if another got the request', () => {
     const { invocation } = writing(1, 2);
     const completion = { ...invocation, type: 'ok', node: 'n3' } as const;
     const step = responseStep({ invocation, completion }, anomaly);
@@ -523,9 +523,9 @@ describe('the steps that are shown', () => {
   });
 
   it('exclude pre-votes before an election, but count them as omitted', () => {
-    const asked = step(950, { kind: 'message', election: 'pre-vote' });
+    const preVote = step(950, { kind: 'message', election: 'pre-vote' });
     const stands = step(951, { election: 'started' });
-    expect(chooseSteps([asked, stands], focus)).toEqual({
+    expect(chooseSteps([preVote, stands], focus)).toEqual({
       steps: [stands],
       cause: null,
       omitted: { messages: 1, others: 0 },

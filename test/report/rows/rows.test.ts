@@ -27,8 +27,8 @@ const folder = mkdtempSync(join(tmpdir(), 'report-rows-'));
 /** `count` lines, evenly spread over the run and the nodes. */
 function output(count: number, durationS: number, textOf = (at: number) => `applied entry ${at}`): NodeOutput {
   const lines = Array.from({ length: count }, (_, at): LogLine => {
-    const place = { node: NODES[at % 5] ?? '', stream: at % 7 === 0 ? 'stderr' : 'stdout', line: at + 1 };
-    return { ...place, time: (at * durationS) / count, source: 'src/apply.ts:12', text: textOf(at) };
+    const source = { node: NODES[at % 5] ?? '', stream: at % 7 === 0 ? 'stderr' : 'stdout', line: at + 1 };
+    return { ...source, time: (at * durationS) / count, source: 'src/apply.ts:12', text: textOf(at) };
   });
   return { lines, problems: [] };
 }

@@ -40,7 +40,7 @@ describe('the cycle diagram', () => {
     expect(cycleDiagram({ kind: 'G0', sentence: '', operations: [], details }, indexPairs([]))).toBeNull();
   });
 
-  it('says if an operation is missing in the stored history', () => {
+  it('reports if an operation is missing in the stored history', () => {
     const history = atOnce('ryax1', 'rxay2');
     expect(diagram(history, history.slice(0, 3))).toContain('T3 missing');
   });

@@ -83,9 +83,9 @@ describe('latency', () => {
     expect(scatter.total).toBe(30_000);
     expect(scatter.plotted).toBeGreaterThan(3000);
     expect(scatter.plotted).toBeLessThan(5000);
-    const slowest = operations.reduce((most, { latencyNs }) => Math.max(most, latencyNs ?? 0), 0);
+    const slowest = operations.reduce((max, { latencyNs }) => Math.max(max, latencyNs ?? 0), 0);
     const shown = Object.values(scatter.points).flat();
-    expect(shown.reduce((most, [, ms]) => Math.max(most, ms), 0)).toBeCloseTo(slowest / 1e6, 2);
+    expect(shown.reduce((max, [, ms]) => Math.max(max, ms), 0)).toBeCloseTo(slowest / 1e6, 2);
     expect(scatter.points.info.length).toBeGreaterThan(0);
     expect(scatter.points.ok).toContainEqual([
       0,

@@ -34,13 +34,13 @@ const storedFailures = [
 ] as const;
 
 function testStoredFailures(cases: readonly (typeof storedFailures)[number][], options: TestOptions = {}): void {
-  it.each(cases)('of %s keeps the proof of its anomaly, and adds no other anomaly', options, async (name, most) => {
+  it.each(cases)('of %s keeps the proof of its anomaly, and adds no other anomaly', options, async (name, maxSize) => {
     const { test, results } = readOriginal(storedRun(name));
     const { operations } = readRunHistory(storedRun(name));
     const check = (history: readonly Operation[]) => checkRun(test.options, history);
     const shrunk = await minimizeHistory(operations, check, () => false);
     expect(shrunk?.results.anomalies[0]?.kind).toBe(results.anomalies[0]?.kind);
-    expect(shrunk?.count).toBeLessThanOrEqual(most);
+    expect(shrunk?.count).toBeLessThanOrEqual(maxSize);
     const kinds = new Set(results.anomalies.map(({ kind }) => kind));
     expect(shrunk?.results.anomalies.filter(({ kind }) => !kinds.has(kind))).toEqual([]);
   });

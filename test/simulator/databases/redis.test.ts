@@ -47,12 +47,12 @@ function cacheWorld(settings: Readonly<Record<string, string>> = {}) {
     socket.close();
     return replies.split('\r\n').slice(0, -1);
   };
-  return { host, begin, ask: sendCommands };
+  return { host, begin, sendCommands };
 }
 
 describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   it('runs scripts and transactions, and expires keys in virtual time', async () => {
-    const { begin, ask: sendCommands } = cacheWorld();
+    const { begin, sendCommands } = cacheWorld();
     await begin();
     expect(await sendCommands(20, 'EVAL "return redis.call(\'incr\', KEYS[1]) + 1" 1 n', 'SET k v PX 50')).toEqual([
       ':2',
@@ -74,7 +74,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   });
 
   it('uses 64-bit integers', async () => {
-    const { begin, ask: sendCommands } = cacheWorld();
+    const { begin, sendCommands } = cacheWorld();
     await begin();
     const lua = (expression: string): string => `EVAL "return ${expression}" 0`;
     await sendCommands(
@@ -117,7 +117,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   });
 
   it('saves in the background, and recovers the data after a power loss', async () => {
-    const { host, begin, ask: sendCommands } = cacheWorld();
+    const { host, begin, sendCommands } = cacheWorld();
     await begin();
     expect(await sendCommands(300, 'SET a 1', 'BGSAVE')).toEqual(['+OK', '+Background saving started']);
     await sendCommands(5, 'SET b 2');
@@ -127,7 +127,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   });
 
   it('rewrites its AOF under load without losing data', async () => {
-    const { host, begin, ask: sendCommands } = cacheWorld({ appendonly: 'yes', appendfsync: 'always' });
+    const { host, begin, sendCommands } = cacheWorld({ appendonly: 'yes', appendfsync: 'always' });
     await begin();
     await sendCommands(500, 'SET a 1', 'BGREWRITEAOF', 'SET b 2');
     expect(
@@ -145,7 +145,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   ])(
     'with appendfsync %s, recovers from each power loss and loses at most the last %i ms',
     async (appendfsync, maxLostMs) => {
-      const { host, begin, ask: sendCommands } = cacheWorld({ appendonly: 'yes', appendfsync });
+      const { host, begin, sendCommands } = cacheWorld({ appendonly: 'yes', appendfsync });
       await begin();
       const stepMs = 20;
       const lostMs: number[] = [];
@@ -165,7 +165,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   );
 
   it('reports replicas as not simulated, not as a crash', async () => {
-    const { begin, ask: sendCommands } = cacheWorld();
+    const { begin, sendCommands } = cacheWorld();
     await begin();
     await expect(sendCommands(2000, 'REPLICAOF other 6379')).rejects.toMatchObject({ code: 'ERR_NOT_SIMULATED' });
   });

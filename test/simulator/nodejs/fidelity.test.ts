@@ -39,9 +39,9 @@ function exportedNames(file: string): string[] {
 }
 
 /** The lines that each part of a program has printed. Order is only guaranteed within a part. */
-type Said = Readonly<Record<string, readonly string[]>>;
+type LinesByPart = Readonly<Record<string, readonly string[]>>;
 
-function linesByPart(output: string): Said {
+function linesByPart(output: string): LinesByPart {
   const lines = new Map<string, string[]>();
   for (const [, part = '', fields = ''] of output.matchAll(/^> (.*?): (.*)/gm)) {
     getOrCreate(lines, part, () => []).push(fields);

@@ -25,7 +25,7 @@ it.each([
   ['git config user.name me', 'git'],
   ['git log > /data/log', 'git'],
   ['grep key /data/keys', 'grep'],
-])('tells probes from work: %s', (line, program) => expect(findWorkingProgram(line, [])).toBe(program));
+])('distinguishes probes from work: %s', (line, program) => expect(findWorkingProgram(line, [])).toBe(program));
 
 it('lists a probe in the verdict of a run', async () => {
   expect(await runService(probe)).toMatchObject({ status: 0, stdout: expect.stringMatching(probeWarning) });

@@ -70,7 +70,7 @@ net.createServer().listen(81);`,
 });
 
 describe('outgoing calls', () => {
-  it('name their lines if they wait for a shared connection, unless equal calls cannot be told apart', async () => {
+  it('name their lines if they wait for a shared connection, unless equal calls cannot be distinguished', async () => {
     const { sent } = await runTraced({
       'n1.cjs': `const http = require('http'), agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
 http.get('http://n2/a', { agent }, (response) => response.resume());

@@ -75,7 +75,7 @@ it("recognizes the messages of an operation that has only a value, and each one'
   expect(explain('stale', messages, {}).steps.map(({ isCited }) => isCited)).toEqual([true, false, true, false]);
 });
 
-it('finds the node that answered a redirected client', () => {
+it('finds the node that responded to a redirected client', () => {
   const { explainer } = explain('stale', [
     [1, 2, 'client:1', 'n1:80', 'POST /17'],
     [3, null, 'n1:80', 'client:1', '307'],
@@ -173,7 +173,7 @@ it.each([
     /EVALSHA 1f.*NOSCRIPT/,
   ],
   [[], /has sent db no request since 1.0 s/],
-] as const)('says whether a node that keeps failing still asks its database', (calls, cause) => {
+] as const)('reports whether a node that keeps failing still queries its database', (calls, cause) => {
   const { explainer } = explain('no-recovery', [
     [1e9, 1e9 + 1, 'n1:1', 'db:5', 'PING'],
     [9e9 - 2, 9e9 - 1, 'client:1', 'n1:80', 'GET /'],

@@ -30,7 +30,7 @@ async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
     /**
      * Sends the next `count` numbers, `everyMs` milliseconds apart, each padded to a minimum size.
      */
-    say: async (count: number, everyMs: number, byteCount = 0): Promise<void> => {
+    send: async (count: number, everyMs: number, byteCount = 0): Promise<void> => {
       for (let i = 0; i < count; i++) {
         const word = `<${++sentCount}${'.'.repeat(Math.max(0, byteCount - 2 - `${sentCount}`.length))}>`;
         client.connection.write(new TextEncoder().encode(word));
@@ -40,7 +40,7 @@ async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
       }
     },
     /** The messages that b has received, in order. Throws if one is incomplete. */
-    heard: (): number[] => {
+    received: (): number[] => {
       expect(server.received()).toMatch(/^(<\d+\.*>)*$/);
       return [...server.received().matchAll(/\d+/g)].map(([word]) => Number(word));
     },
@@ -52,28 +52,28 @@ const ascending = (numbers: readonly number[]): number[] => [...numbers].sort((x
 
 describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
   it('drops the configured fraction of messages and keeps the rest in order', async () => {
-    const { degrade, say, heard, traffic, runFor, client, server } = await chatter(seed);
+    const { degrade, send, received, traffic, runFor, client, server } = await chatter(seed);
     degrade({ lossRatio: 0.2 });
-    await say(2000, 1);
+    await send(2000, 1);
     await runFor(1);
     const { messages, lost, duplicated, reordered } = traffic();
     expect([messages, duplicated, reordered]).toEqual([2000, 0, 0]);
     expect(lost / 2000).toBeCloseTo(0.2, 1);
-    expect(heard()).toHaveLength(2000 - lost);
-    expect(heard()).toEqual(ascending(heard()));
+    expect(received()).toHaveLength(2000 - lost);
+    expect(received()).toEqual(ascending(received()));
     expect([client.closed(), server.closed(), client.connection.bufferedBytes]).toEqual([false, false, 0]);
   });
 
   it('duplicates the configured fraction of messages after a short delay', async () => {
-    const { degrade, say, heard, traffic, runFor } = await chatter(seed);
+    const { degrade, send, received, traffic, runFor } = await chatter(seed);
     degrade({ duplicateRatio: 0.3 });
-    await say(1000, 1);
+    await send(1000, 1);
     await runFor(1);
     const { duplicated } = traffic();
     expect(duplicated / 1000).toBeCloseTo(0.3, 1);
-    expect(heard()).toHaveLength(1000 + duplicated);
-    expect([...new Set(heard())]).toEqual(range(1000));
-    const distances = heard().flatMap((number, at, all) => {
+    expect(received()).toHaveLength(1000 + duplicated);
+    expect([...new Set(received())]).toEqual(range(1000));
+    const distances = received().flatMap((number, at, all) => {
       const first = all.indexOf(number);
       return first === at ? [] : [at - first];
     });
@@ -81,58 +81,58 @@ describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
   });
 
   it('reorders the configured fraction of messages without loss or duplication', async () => {
-    const { degrade, say, heard, traffic, runFor } = await chatter(seed);
+    const { degrade, send, received, traffic, runFor } = await chatter(seed);
     degrade({ reorderRatio: 0.1 });
-    await say(1000, 5);
+    await send(1000, 5);
     await runFor(LATEST_S);
-    expect(ascending(heard())).toEqual(range(1000));
-    const overtaken = heard().filter((number, at, all) => all.slice(0, at).some((earlier) => earlier > number));
+    expect(ascending(received())).toEqual(range(1000));
+    const overtaken = received().filter((number, at, all) => all.slice(0, at).some((earlier) => earlier > number));
     // A delayed message that still arrives before the next one is not counted.
     expect(traffic().reordered).toBe(overtaken.length);
     expect(overtaken.length / 1000).toBeGreaterThan(0.07);
   });
 
   it('delays messages by the sampled latency and preserves their order', async () => {
-    const { degrade, say, heard, traffic, runFor } = await chatter(seed);
+    const { degrade, send, received, traffic, runFor } = await chatter(seed);
     degrade({ delay: { kind: 'pareto', minNs: MS, maxNs: SECOND } });
-    await say(500, 2);
+    await send(500, 2);
     await runFor(3);
-    expect(heard()).toEqual(range(500));
+    expect(received()).toEqual(range(500));
     expect(traffic().delayed).toBe(500);
     // The mean of this distribution is 6.9 ms.
     expect(traffic().delayedNs / 500 / MS).toBeGreaterThan(3);
   });
 
   it('delivers whole messages regardless of chunking', async () => {
-    const { degrade, say, heard, runFor } = await chatter(seed, { ...steady, splitOneIn: 1 });
+    const { degrade, send, received, runFor } = await chatter(seed, { ...steady, splitOneIn: 1 });
     degrade({ lossRatio: 0.1, duplicateRatio: 0.3, reorderRatio: 0.3 });
-    await say(300, 1, 40);
+    await send(300, 1, 40);
     await runFor(1);
-    expect(heard().length).toBeGreaterThan(250);
+    expect(received().length).toBeGreaterThan(250);
   });
 
   it('returns to normal once its faults are healed', async () => {
-    const { degrade, restore, say, heard, traffic, runFor } = await chatter(seed);
+    const { degrade, restore, send, received, traffic, runFor } = await chatter(seed);
     degrade({ lossRatio: 0.5, duplicateRatio: 0.5, reorderRatio: 0.5, delay: { kind: 'constant', ns: MS } });
-    await say(100, 1);
+    await send(100, 1);
     await runFor(LATEST_S);
     restore();
     const before = traffic();
-    const receivedBefore = heard().length;
-    await say(100, 1);
+    const receivedBefore = received().length;
+    await send(100, 1);
     await runFor(1);
-    expect(heard().slice(receivedBefore)).toEqual(range(200).slice(100));
+    expect(received().slice(receivedBefore)).toEqual(range(200).slice(100));
     expect(traffic()).toEqual({ ...before, sent: before.sent + 100 });
   });
 });
 
 describe('a degraded link', () => {
   it('adds up the delays of all active faults', async () => {
-    const { degrade, restore, say, traffic, world, server } = await chatter(1);
+    const { degrade, restore, send, traffic, world, server } = await chatter(1);
     const took = async (): Promise<number> => {
       const start = world.clock.nowNs();
       const before = server.received().length;
-      await say(1, 0);
+      await send(1, 0);
       await world.clock.drive(server.until(() => server.received().length > before));
       return world.clock.nowNs() - start - LATENCY_NS;
     };
@@ -149,14 +149,14 @@ describe('a degraded link', () => {
   });
 
   it('combines the loss of all its faults', async () => {
-    const { degrade, restore, say, traffic } = await chatter(2);
+    const { degrade, restore, send, traffic } = await chatter(2);
     degrade({ lossRatio: 0.5 }, 'first');
     degrade({ lossRatio: 0.5 }, 'second');
-    await say(2000, 1);
+    await send(2000, 1);
     const both = traffic().lost;
     expect(both / 2000).toBeCloseTo(0.75, 1);
     restore('first');
-    await say(2000, 1);
+    await send(2000, 1);
     expect((traffic().lost - both) / 2000).toBeCloseTo(0.5, 1);
   });
 
@@ -175,31 +175,31 @@ describe('a degraded link', () => {
   });
 
   it('does not count the last message as reordered, or deliver to a closed connection', async () => {
-    const { degrade, say, heard, traffic, runFor, client, server } = await chatter(4);
+    const { degrade, send, received, traffic, runFor, client, server } = await chatter(4);
     degrade({ reorderRatio: 1 });
-    await say(1, 0);
+    await send(1, 0);
     await runFor(LATEST_S);
-    expect([heard(), traffic().reordered]).toEqual([[1], 0]);
-    await say(1, 0);
+    expect([received(), traffic().reordered]).toEqual([[1], 0]);
+    await send(1, 0);
     client.connection.close();
     await runFor(LATEST_S);
-    expect([heard(), traffic().reordered, server.log]).toEqual([[1], 0, ['received', 'closed']]);
+    expect([received(), traffic().reordered, server.log]).toEqual([[1], 0, ['received', 'closed']]);
   });
 
   it('drops everything while partitioned, and degrades queued data after the heal', async () => {
-    const { degrade, say, heard, traffic, runFor, network } = await chatter(5);
+    const { degrade, send, received, traffic, runFor, network } = await chatter(5);
     degrade({ lossRatio: 0.5, delay: { kind: 'constant', ns: MS } });
     network.cut('a', 'b');
-    await say(100, 10);
-    expect([heard(), traffic().messages, traffic().lost]).toEqual([[], 0, 0]);
+    await send(100, 10);
+    expect([received(), traffic().messages, traffic().lost]).toEqual([[], 0, 0]);
     expect(traffic().dropped).toBeGreaterThan(1);
     network.heal('a', 'b');
     await runFor(10);
     const { messages, lost } = traffic();
     expect(messages).toBe(100);
     expect(lost).toBeGreaterThan(20);
-    expect(heard()).toHaveLength(100 - lost);
-    expect(heard()).toEqual(ascending(heard()));
+    expect(received()).toHaveLength(100 - lost);
+    expect(received()).toEqual(ascending(received()));
   });
 
   it('asserts on duplicate, unknown and invalid faults', async () => {
@@ -214,70 +214,70 @@ describe('a degraded link', () => {
 
 describe('a bandwidth-limited link', () => {
   it('delivers in order at the configured rate, and counts the queueing delay', async () => {
-    const { degrade, say, heard, traffic, world, server } = await chatter(1);
+    const { degrade, send, received, traffic, world, server } = await chatter(1);
     degrade({ bandwidthBytesPerS: 100_000 });
     const start = world.clock.nowNs();
-    await say(40, 0, 1000);
+    await send(40, 0, 1000);
     await world.clock.drive(server.until(() => server.received().length >= 40_000));
     expect(world.clock.nowNs() - start).toBe(0.4 * SECOND + LATENCY_NS);
-    expect(heard()).toEqual(range(40));
+    expect(received()).toEqual(range(40));
     expect(traffic()).toMatchObject({ messages: 40, lost: 0, delayed: 40, delayedNs: 40 * 41 * 5 * MS });
   });
 
   it('drops messages that would queue for over 500 ms, and delivers the rest at full rate', async () => {
-    const { degrade, say, heard, traffic, runFor } = await chatter(2);
+    const { degrade, send, received, traffic, runFor } = await chatter(2);
     degrade({ bandwidthBytesPerS: 100_000 });
     // Send at twice the bandwidth for ten seconds.
-    await say(2000, 5, 1000);
+    await send(2000, 5, 1000);
     await runFor(2);
-    expect(heard()).toEqual(ascending(heard()));
-    expect(heard()).toHaveLength(2000 - traffic().lost);
+    expect(received()).toEqual(ascending(received()));
+    expect(received()).toHaveLength(2000 - traffic().lost);
     // Expect 1000 messages in ten seconds, plus those still queued at the end.
-    expect(heard().length).toBeGreaterThanOrEqual(1050);
-    expect(heard().length).toBeLessThanOrEqual(1052);
+    expect(received().length).toBeGreaterThanOrEqual(1050);
+    expect(received().length).toBeLessThanOrEqual(1052);
   });
 
   it('accepts a single message that takes over 500 ms to send', async () => {
-    const { degrade, say, heard, runFor } = await chatter(3);
+    const { degrade, send, received, runFor } = await chatter(3);
     degrade({ bandwidthBytesPerS: 1000 });
-    await say(2, 0, 2000);
+    await send(2, 0, 2000);
     await runFor(1.9);
-    expect(heard()).toEqual([]);
+    expect(received()).toEqual([]);
     await runFor(0.2);
-    expect(heard()).toEqual([1]);
-    await say(1, 0, 2000);
+    expect(received()).toEqual([1]);
+    await send(1, 0, 2000);
     await runFor(3);
-    expect(heard()).toEqual([1, 3]);
+    expect(received()).toEqual([1, 3]);
   });
 
   it('uses the lowest limit of its faults, and none after they heal', async () => {
-    const { degrade, restore, say, heard, runFor } = await chatter(4);
+    const { degrade, restore, send, received, runFor } = await chatter(4);
     degrade({ bandwidthBytesPerS: 100_000 }, 'first');
     degrade({ bandwidthBytesPerS: 10_000 }, 'second');
-    await say(1, 0, 1000);
+    await send(1, 0, 1000);
     await runFor(0.099);
-    expect(heard()).toEqual([]);
+    expect(received()).toEqual([]);
     await runFor(0.002);
-    expect(heard()).toEqual([1]);
+    expect(received()).toEqual([1]);
     restore('second');
-    await say(1, 0, 1000);
+    await send(1, 0, 1000);
     await runFor(0.011);
-    expect(heard()).toEqual([1, 2]);
+    expect(received()).toEqual([1, 2]);
     restore('first');
-    await say(1, 0, 1_000_000);
+    await send(1, 0, 1_000_000);
     await runFor(0.001);
-    expect(heard()).toEqual([1, 2, 3]);
+    expect(received()).toEqual([1, 2, 3]);
   });
 });
 
 describe('the same seed', () => {
   const runScenario = async (seed: number) => {
-    const { degrade, say, heard, traffic, runFor } = await chatter(seed, {});
+    const { degrade, send, received, traffic, runFor } = await chatter(seed, {});
     degrade({ lossRatio: 0.1, duplicateRatio: 0.1, reorderRatio: 0.1, bandwidthBytesPerS: 20_000 });
     degrade({ delay: { kind: 'exponential', minNs: 0, meanNs: MS, maxNs: SECOND } }, 'slow');
-    await say(300, 1, 20);
+    await send(300, 1, 20);
     await runFor(2);
-    return [heard(), traffic()];
+    return [received(), traffic()];
   };
 
   it('gives the same degradation, and a different seed does not', async () => {

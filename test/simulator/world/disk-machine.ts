@@ -25,7 +25,7 @@ export function machine(seed: number, decide?: (operation: DiskOperation) => Dis
   };
   return {
     virtual,
-    medium: disk,
+    device: disk,
     disk: () => port,
     open: (path: string) => drive<DiskFile>((done) => port.open(path, done)),
     write: (file: DiskFile, position: number, bytes: Uint8Array) =>

@@ -5,12 +5,12 @@ const MS = 1e6;
 
 describe('a full disk', () => {
   it('rejects creating or extending files, and allows everything else', async () => {
-    const { medium, open, write, truncate, sync, makeDirectory, syncDirectory, rename, remove, read, list } =
+    const { device, open, write, truncate, sync, makeDirectory, syncDirectory, rename, remove, read, list } =
       machine(1);
     await makeDirectory('d');
     const file = await open('d/a');
     await write(file, 0, bytesOf('abcdef'));
-    medium.impair('full', { kind: 'full' });
+    device.impair('full', { kind: 'full' });
     expect(await codeOf(open('b'))).toBe('ENOSPC');
     expect(await codeOf(makeDirectory('e'))).toBe('ENOSPC');
     expect(await codeOf(makeDirectory('d/e/f'))).toBe('ENOSPC');
@@ -28,28 +28,28 @@ describe('a full disk', () => {
     await syncDirectory('d');
     expect([textOf(await read('d/b')), await list('d')]).toEqual(['abcdE', ['b']]);
     await remove('d/b');
-    expect(medium.counters().refused).toEqual({ ENOSPC: 6, EIO: 0 });
-    medium.heal('full');
+    expect(device.counters().refused).toEqual({ ENOSPC: 6, EIO: 0 });
+    device.heal('full');
     await write(await open('b'), 0, bytesOf('room'));
     expect(textOf(await read('b'))).toBe('room');
   });
 
   it('stays full until the last disk-full fault is healed', async () => {
-    const { medium, open } = machine(1);
-    medium.impair('first', { kind: 'full' });
-    medium.impair('second', { kind: 'full' });
-    medium.heal('first');
+    const { device, open } = machine(1);
+    device.impair('first', { kind: 'full' });
+    device.impair('second', { kind: 'full' });
+    device.heal('first');
     expect(await codeOf(open('a'))).toBe('ENOSPC');
-    medium.heal('second');
+    device.heal('second');
     expect(await codeOf(open('a'))).toBe('no error');
   });
 });
 
 describe('a disk with errors', () => {
   it.each([1, 2, 3])('fails the configured fraction of the listed operations without effect; seed %i', async (seed) => {
-    const { medium, open, write, sync, read } = machine(seed);
+    const { device, open, write, sync, read } = machine(seed);
     const file = await open('a');
-    medium.impair('fault', { kind: 'error', code: 'EIO', ratio: 0.25, operations: ['write', 'read'] });
+    device.impair('fault', { kind: 'error', code: 'EIO', ratio: 0.25, operations: ['write', 'read'] });
     let failed = 0;
     const reads: (string | null)[] = [];
     let expected = '';
@@ -69,36 +69,36 @@ describe('a disk with errors', () => {
     }
     expect(reads.filter((wrong) => wrong !== null)).toEqual([]);
     expect(failed / 2000).toBeCloseTo(0.25, 1);
-    expect(medium.counters().refused).toEqual({ ENOSPC: 0, EIO: failed });
-    expect(medium.counters().operations).toBe(3001);
-    medium.heal('fault');
+    expect(device.counters().refused).toEqual({ ENOSPC: 0, EIO: failed });
+    expect(device.counters().operations).toBe(3001);
+    device.heal('fault');
     for (let i = 0; i < 50; i++) {
       await write(file, 0, bytesOf('well'));
     }
-    expect(medium.counters().refused.EIO).toBe(failed);
+    expect(device.counters().refused.EIO).toBe(failed);
   });
 
   it('combines the errors of all its faults', async () => {
-    const { medium, open, sync } = machine(1);
+    const { device, open, sync } = machine(1);
     const file = await open('a');
     for (const fault of ['first', 'second']) {
-      medium.impair(fault, { kind: 'error', code: 'EIO', ratio: 0.5, operations: ['fdatasync'] });
+      device.impair(fault, { kind: 'error', code: 'EIO', ratio: 0.5, operations: ['fdatasync'] });
     }
     for (let i = 0; i < 1000; i++) {
       await codeOf(sync(file));
     }
-    expect(medium.counters().refused.EIO / 1000).toBeCloseTo(0.75, 1);
+    expect(device.counters().refused.EIO / 1000).toBeCloseTo(0.75, 1);
   });
 
   it('permanently loses the writes covered by a failed sync', async () => {
     const seen = await outcomes(async (seed) => {
-      const { medium, open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
+      const { device, open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
       await syncDirectory();
       await write(file, 0, bytesOf('lost'));
-      medium.impair('fault', { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] });
+      device.impair('fault', { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] });
       expect(await codeOf(sync(file))).toBe('EIO');
-      medium.heal('fault');
+      device.heal('fault');
       await sync(file);
       powerLoss();
       return textOf(await read('a'));
@@ -109,22 +109,22 @@ describe('a disk with errors', () => {
 
 describe('a slow disk', () => {
   it('adds up and counts the delays of its faults for the listed operations', async () => {
-    const { medium, virtual, open, sync, write } = machine(1, () => ({ delayNs: 1000, error: null }));
+    const { device, virtual, open, sync, write } = machine(1, () => ({ delayNs: 1000, error: null }));
     const file = await open('a');
     const took = async (promise: () => Promise<unknown>): Promise<number> => {
       const start = virtual.nowNs();
       await promise();
       return virtual.nowNs() - start - 1000;
     };
-    medium.impair('first', { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 80 * MS } });
-    medium.impair('second', { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 5 * MS } });
+    device.impair('first', { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 80 * MS } });
+    device.impair('second', { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 5 * MS } });
     expect(await took(() => sync(file))).toBe(85 * MS);
     expect(await took(() => write(file, 0, bytesOf('x')))).toBe(0);
-    medium.heal('first');
+    device.heal('first');
     expect(await took(() => sync(file))).toBe(5 * MS);
-    medium.heal('second');
+    device.heal('second');
     expect(await took(() => sync(file))).toBe(0);
-    expect(medium.counters()).toMatchObject({
+    expect(device.counters()).toMatchObject({
       operations: 5,
       slowed: 2,
       slowedNs: 90 * MS + 2000,
@@ -136,35 +136,35 @@ describe('a slow disk', () => {
 
 describe('a flipped bit', () => {
   it('is visible to reads, survives a power loss, and is reverted by a second flip', async () => {
-    const { medium, open, write, sync, syncDirectory, powerLoss, read } = machine(1);
+    const { device, open, write, sync, syncDirectory, powerLoss, read } = machine(1);
     const file = await open('a');
     await syncDirectory();
     await write(file, 0, bytesOf('abc'));
     await sync(file);
-    expect(medium.content('a')?.length ?? null).toBe(3);
-    expect(medium.flipBit('a', 1, 0)).toBe(true);
+    expect(device.content('a')?.length ?? null).toBe(3);
+    expect(device.flipBit('a', 1, 0)).toBe(true);
     expect(textOf(await read('a'))).toBe('acc');
     powerLoss();
     expect(textOf(await read('a'))).toBe('acc');
-    expect(medium.flipBit('a', 1, 0)).toBe(true);
+    expect(device.flipBit('a', 1, 0)).toBe(true);
     powerLoss();
     expect(textOf(await read('a'))).toBe('abc');
-    expect(medium.counters().flippedBits).toBe(2);
+    expect(device.counters().flippedBits).toBe(2);
   });
 
   it('is reverted everywhere, regardless of syncs in between', async () => {
     const seen = await outcomes(async (seed) => {
-      const { medium, open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
+      const { device, open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
       await syncDirectory();
       await write(file, 0, bytesOf('aa'));
       await sync(file);
       await write(file, 1, bytesOf('bb'));
-      medium.flipBit('a', 1, 0);
+      device.flipBit('a', 1, 0);
       if (seed % 2 === 0) {
         await sync(file);
       }
-      medium.flipBit('a', 1, 0);
+      device.flipBit('a', 1, 0);
       powerLoss();
       return textOf(await read('a'));
     });
@@ -172,44 +172,44 @@ describe('a flipped bit', () => {
   });
 
   it('is gone once the byte is written again', async () => {
-    const { medium, open, write, read } = machine(1);
+    const { device, open, write, read } = machine(1);
     const file = await open('a');
     await write(file, 0, bytesOf('abc'));
-    medium.flipBit('a', 2, 7);
+    device.flipBit('a', 2, 7);
     await write(file, 2, bytesOf('c'));
     expect(textOf(await read('a'))).toBe('abc');
   });
 
   it('requires the file and offset to exist', async () => {
-    const { medium, open, write, makeDirectory } = machine(1);
+    const { device, open, write, makeDirectory } = machine(1);
     await makeDirectory('d');
     await write(await open('d/a'), 0, bytesOf('abc'));
-    const tries = [medium.flipBit('d/a', 3, 0), medium.flipBit('d', 0, 0), medium.flipBit('none', 0, 0)];
+    const tries = [device.flipBit('d/a', 3, 0), device.flipBit('d', 0, 0), device.flipBit('none', 0, 0)];
     expect([
       ...tries,
-      medium.content('d')?.length ?? null,
-      medium.content('none')?.length ?? null,
-      medium.content('d/a')?.length ?? null,
+      device.content('d')?.length ?? null,
+      device.content('none')?.length ?? null,
+      device.content('d/a')?.length ?? null,
     ]).toEqual([...[false, false, false, null, null, 3]]);
-    expect(medium.counters().flippedBits).toBe(0);
-    expect(() => medium.flipBit('d/a', 0, 8)).toThrow('0 to 7');
+    expect(device.counters().flippedBits).toBe(0);
+    expect(() => device.flipBit('d/a', 0, 8)).toThrow('0 to 7');
   });
 });
 
 describe('a disk fault', () => {
   it('can be injected and healed only once', () => {
-    const { medium } = machine(1);
-    medium.impair('fault', { kind: 'full' });
-    expect(() => medium.impair('fault', { kind: 'full' })).toThrow('is already active');
-    expect(() => medium.heal('other')).toThrow('is not active');
+    const { device } = machine(1);
+    device.impair('fault', { kind: 'full' });
+    expect(() => device.impair('fault', { kind: 'full' })).toThrow('is already active');
+    expect(() => device.heal('other')).toThrow('is not active');
     const ratio = { kind: 'error', code: 'EIO', ratio: 2, operations: ['write'] } as const;
-    expect(() => medium.impair('other', ratio)).toThrow('from 0 to 1');
+    expect(() => device.impair('other', ratio)).toThrow('from 0 to 1');
   });
 
   it('survives a process crash and a power loss', async () => {
     for (const seed of SEEDS.slice(0, 20)) {
-      const { medium, open, crash, powerLoss } = machine(seed);
-      medium.impair('fault', { kind: 'full' });
+      const { device, open, crash, powerLoss } = machine(seed);
+      device.impair('fault', { kind: 'full' });
       crash();
       expect(await codeOf(open('a'))).toBe('ENOSPC');
       powerLoss();
@@ -219,16 +219,16 @@ describe('a disk fault', () => {
 
   it('is deterministic, and does not affect random draws after it is healed', async () => {
     const runScenario = async (seed: number, impaired: boolean): Promise<number[]> => {
-      const { medium, virtual, open, write } = machine(seed);
+      const { device, virtual, open, write } = machine(seed);
       const file = await open('a');
       const extra = { kind: 'uniform', minNs: 0, maxNs: MS } as const;
       if (impaired) {
-        medium.impair('fault', { kind: 'slow', operations: ['write'], extra });
+        device.impair('fault', { kind: 'slow', operations: ['write'], extra });
       }
       const times: number[] = [];
       for (let i = 0; i < 20; i++) {
         if (i === 10 && impaired) {
-          medium.heal('fault');
+          device.heal('fault');
         }
         const start = virtual.nowNs();
         await write(file, 0, bytesOf('x'));

@@ -98,7 +98,7 @@ describe('a power loss', () => {
 
   it('counts lost and torn writes', async () => {
     const seen = await outcomes(async (seed) => {
-      const { medium, open, write, truncate, sync, syncDirectory, powerLoss, read } = machine(seed);
+      const { device, open, write, truncate, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
       await syncDirectory();
       await write(file, 0, filled(2 * sectorBytes, 1));
@@ -112,7 +112,7 @@ describe('a power loss', () => {
       const lost = [kept === 0, left.length < 3 * sectorBytes, (await read('b')) === null].filter(
         (gone) => gone,
       ).length;
-      const { lostWrites, tornWrites } = medium.counters();
+      const { lostWrites, tornWrites } = device.counters();
       expect([lostWrites, tornWrites], `seed ${seed}`).toEqual([lost, kept === 1 ? 1 : 0]);
       return [lostWrites, tornWrites];
     });

@@ -367,10 +367,10 @@ describe('simulated requests', () => {
     const start = (): Promise<void> => {
       const ports = world.host('b').start();
       const served = toPromise(world.clock, (done) => {
-        const respond = (answer: (response: ApiResponse) => void) => answer({ status: 200, body: 'done' });
+        const respond = (reply: (response: ApiResponse) => void) => reply({ status: 200, body: 'done' });
         ports.requestServer.serve(
           address,
-          (_request, answer) => void ports.clock.setTimer(10, () => respond(answer)),
+          (_request, reply) => void ports.clock.setTimer(10, () => respond(reply)),
           done,
         );
       });

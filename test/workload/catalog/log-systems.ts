@@ -1,5 +1,5 @@
 // In-memory systems for the workloads `log` and `watch`. Like real drivers, their clients keep
-// state, return small batches, are empty at first, and lose their place after an error.
+// state, return small batches, are empty at first, and lose their offset after an error.
 
 import type { WatchEvent } from '../../../src/checker/log/watch.ts';
 import { Refused } from '../../../src/system/tested-node.ts';

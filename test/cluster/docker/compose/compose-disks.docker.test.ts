@@ -28,7 +28,7 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
       { runId, nodes, seed: 1 },
       { log, system: { ...store, image: { compose: project, services: nodes } }, diskFaultsEnabled: true },
     );
-  const ask = (cluster: DockerCluster, path: string) => new TestedNode('db', cluster, 10_000).get<string>(path);
+  const request = (cluster: DockerCluster, path: string) => new TestedNode('db', cluster, 10_000).get<string>(path);
   const restarted = async (cluster: DockerCluster) => {
     await cluster.restart('db');
     expect(await cluster.observe('db')).toMatchObject({ state: 'running' });
@@ -91,8 +91,8 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
       await cluster.start();
       const disks = present(cluster.disks, 'disks were asked for');
       expect(cluster.skippedFaults).toEqual([expect.stringContaining('replicas (web-1) cannot be intercepted')]);
-      await ask(cluster, '/synced/a');
-      expect(await ask(cluster, '/unsynced/b')).toBe('ab');
+      await request(cluster, '/synced/a');
+      expect(await request(cluster, '/unsynced/b')).toBe('ab');
       await disks.impair('full', 'db', { kind: 'full' });
       await Promise.all(['db', 'web-1'].map((node) => cluster.power?.cut(node)));
       expect(await cluster.observe('db')).toMatchObject({ state: 'dead', detail: 'power off' });
@@ -103,10 +103,10 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
       // The new agent has the container's new network, and the faults have outlasted the change of
       // agents.
       await until('both links are open', 10_000, async () => (await cluster.partitions.probe())[1] ?? null);
-      expect(await ask(cluster, '/synced/d')).toBe('ENOSPC');
+      expect(await request(cluster, '/synced/d')).toBe('ENOSPC');
       // With no agent left, the sidecar must heal the faults.
       await (await containerOf(runId, 'db', 'agent')).kill();
-      await expect.poll(() => ask(cluster, '/synced/e')).toBe('ae');
+      await expect.poll(() => request(cluster, '/synced/e')).toBe('ae');
     } finally {
       await cluster.stop();
     }

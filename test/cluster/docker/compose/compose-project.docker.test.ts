@@ -132,8 +132,8 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
   it.each([
     ['nothing', ['db1'], /project nothing .* available projects: .+/],
     [project, ['db1', 'db6'], /service db6;.*: db1, db2, db3, db4, db5/],
-  ])('are listed in the error for an unknown project or service: %s, %s', async (name, asked, message) => {
-    await expect(findServices(docker, name, asked)).rejects.toThrow(message);
+  ])('are listed in the error for an unknown project or service: %s, %s', async (name, service, message) => {
+    await expect(findServices(docker, name, service)).rejects.toThrow(message);
   });
 
   describe('conform to the port', { tags: 'slow' }, () => {

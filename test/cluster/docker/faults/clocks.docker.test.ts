@@ -33,7 +33,7 @@ const server = `
   }).listen(8080);`;
 
 const hourMs = 3_600_000;
-type Told = Readonly<Record<string, number>>;
+type ClockReadings = Readonly<Record<string, number>>;
 
 describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock faults in Docker', () => {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-waits-'));
@@ -53,7 +53,8 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  const ask = (cluster: DockerCluster, path: string) => new TestedNode('n1', cluster, 10_000).get<Told>(path);
+  const request = (cluster: DockerCluster, path: string) =>
+    new TestedNode('n1', cluster, 10_000).get<ClockReadings>(path);
   const hoursAhead = (seconds = Number.NaN): number => Math.round((seconds * 1000 - Date.now()) / hourMs) + 0;
   const clocksOf = ({ clocks }: DockerCluster) => present(clocks, 'the cluster was created with clock faults');
 
@@ -68,8 +69,8 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
      * Returns the wall clock that the program reports. A busy machine makes waits longer, but by
      * far less than a skewed clock would.
      */
-    const expectCorrectWaits = async (path: string): Promise<Told> => {
-      const { startedS = 0, nowS = 0, ...waits } = await ask(cluster, path);
+    const expectCorrectWaits = async (path: string): Promise<ClockReadings> => {
+      const { startedS = 0, nowS = 0, ...waits } = await request(cluster, path);
       expect(Object.keys(waits)).toHaveLength(6);
       expect(Object.entries(waits).filter(([, ms]) => ms < 99 || ms > 1500)).toEqual([]);
       return { started: hoursAhead(startedS), now: hoursAhead(nowS) };
@@ -98,11 +99,11 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
         await cluster.resume('n1');
         await waited;
       }
-      const lost = ask(cluster, '/old').catch(() => null);
+      const lost = request(cluster, '/old').catch(() => null);
       await sleep(50);
       await cluster.kill('n1');
       await Promise.all([lost, cluster.restart('n1')]);
-      await until('n1 answers', 20_000, () => ask(cluster, '/time'));
+      await until('n1 answers', 20_000, () => request(cluster, '/time'));
       expect(await expectCorrectWaits('/old')).toEqual({ started: 1, now: 1 });
     });
   });
@@ -158,16 +159,16 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await cluster.kill('n1');
       await clocksOf(cluster).set('n1', { jumpMs: -hourMs });
       await cluster.restart('n1');
-      await until('the jump', 20_000, async () => hoursAhead((await ask(cluster, '/time'))['nowS']) === -1 || null);
+      await until('the jump', 20_000, async () => hoursAhead((await request(cluster, '/time'))['nowS']) === -1 || null);
       await cluster.stop();
       await attach();
-      expect(hoursAhead((await ask(cluster, '/time'))['nowS'])).toBe(0);
+      expect(hoursAhead((await request(cluster, '/time'))['nowS'])).toBe(0);
     });
 
     it('abort the run if a wait hangs, and are rejected at the next start', async () => {
       await attach();
       await clocksOf(cluster).set('n1', { jumpMs: hourMs });
-      void ask(cluster, '/old').catch(() => null);
+      void request(cluster, '/old').catch(() => null);
       await sleep(1500);
       await expect(cluster.healAll()).rejects.toMatchObject({
         code: 'uncorrected-wait',

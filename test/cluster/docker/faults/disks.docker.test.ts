@@ -32,7 +32,7 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
     }, 120_000);
     afterAll(() => cluster.stop(), 60_000);
     const disks = () => present(cluster.disks, 'disks were asked for');
-    const ask = (path: string) => new TestedNode('n1', cluster, 30_000).get<string>(path);
+    const request = (path: string) => new TestedNode('n1', cluster, 30_000).get<string>(path);
     const restarted = async () => {
       await cluster.restart('n1');
       return until('the node answers', 30_000, () => new TestedNode('n1', cluster, 1000).get<string>('/'));
@@ -42,36 +42,36 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
       const { operations } = await disks().counters('n1');
       const extra = { kind: 'constant', ns: 3600e9 } as const;
       await disks().impair('stuck', 'n1', { kind: 'slow', operations: ['fdatasync'], extra });
-      const answer = ask('/synced/a');
+      const response = request('/synced/a');
       await expect.poll(async () => (await disks().counters('n1')).operations).toBe(operations + 2);
-      expect(await Promise.race([answer, new Promise((resolve) => setTimeout(resolve, 200, 'waits'))])).toBe('waits');
+      expect(await Promise.race([response, new Promise((resolve) => setTimeout(resolve, 200, 'waits'))])).toBe('waits');
       await cluster.healAll();
-      expect(await answer).toBe('a');
+      expect(await response).toBe('a');
     });
 
     it('flip a bit back only if the node has not overwritten it', async () => {
       await cluster.kill('n1');
       await disks().flipBit('rot', 'n1', 0, 1);
       expect(await restarted()).toBe('c');
-      await ask('/replace/x');
+      await request('/replace/x');
       await disks().heal('rot');
-      expect(await ask('/')).toBe('x');
+      expect(await request('/')).toBe('x');
     });
 
     it('lose unsynced writes in a power cut', async () => {
-      await ask('/unsynced/b');
+      await request('/unsynced/b');
       await cluster.power?.cut('n1');
       expect(await restarted()).toBe('x');
     });
 
-    it("spare the image's own files in a power cut, unless all files are asked for", async () => {
-      await ask('/cache/a');
+    it("spare the image's own files in a power cut, unless all files are requested", async () => {
+      await request('/cache/a');
       expect(await cluster.power?.cut('n1')).toEqual(['/tmp/__pycache__/cache']);
       await restarted();
-      expect(await ask('/cache/b')).toBe('ab');
+      expect(await request('/cache/b')).toBe('ab');
       expect(await cluster.power?.cut('n1', 'all')).toEqual([]);
       await restarted();
-      expect(await ask('/cache')).toBe('a');
+      expect(await request('/cache')).toBe('a');
     });
 
     // Each cut tears this write with a chance of almost one half.
@@ -79,7 +79,7 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
       const written = 'y'.repeat(8000);
       let kept = 'x';
       for (let cuts = 0; cuts < 30 && kept === 'x'; cuts++) {
-        await ask(`/unsynced/${written}`);
+        await request(`/unsynced/${written}`);
         await cluster.power?.cut('n1');
         kept = await restarted();
       }

@@ -13,7 +13,7 @@ import { needsDocker } from '../../../support/needs.ts';
 import { log, newRunId } from '../support.ts';
 
 /**
- * A client of n2, and a server that responds with 1001 bytes. Each reports what its kernel said
+ * A client of n2, and a server that responds with 1001 bytes. Each reports what its kernel returned
  * about its latest connection.
  */
 const program = `
