@@ -32,8 +32,28 @@ async function killed(child: ChildProcess): Promise<void> {
 
 const longPath = `${'a-long-name/'.repeat(12)}data`;
 
-function testExclusion(directory: string): void {
-  it('is exclusive, and free as soon as its holder is killed', async () => {
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'raft-chaos-lock-'));
+});
+
+afterEach(async () => {
+  await Promise.all([...children].map(killed));
+  rmSync(root, { recursive: true });
+});
+
+/** The process releases the lock and exits. */
+async function released(child: ChildProcess): Promise<void> {
+  child.stdin?.end();
+  await once(child, 'exit');
+  children.delete(child);
+}
+
+describe.each([longPath, 'data'])('a lock on the directory %s', (directory) => {
+  beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
+
+  it('is exclusive, and free as soon as its holder is killed', {
+    tags: directory === longPath ? [] : ['slow'],
+  }, async () => {
     let { child, output } = await holder(directory);
     expect(output).toBe('locked');
     for (let round = 0; round < rounds; round++) {
@@ -45,36 +65,8 @@ function testExclusion(directory: string): void {
     // Only one lock file is left.
     expect(readdirSync(join(root, directory))).toEqual([`lock-${rounds + 1}`]);
   });
-}
 
-beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'raft-chaos-lock-'));
-});
-
-afterEach(async () => {
-  await Promise.all([...children].map(killed));
-  rmSync(root, { recursive: true });
-});
-
-describe.each([longPath])('a lock on the directory %s', (directory) => {
-  beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
-
-  testExclusion(directory);
-});
-
-/** The process releases the lock and exits. */
-async function released(child: ChildProcess): Promise<void> {
-  child.stdin?.end();
-  await once(child, 'exit');
-  children.delete(child);
-}
-
-describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }, (directory) => {
-  beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
-
-  testExclusion(directory);
-
-  it('leaves a copyable directory after release, even if earlier holders were killed', async () => {
+  it('leaves a copyable directory after release, even if earlier holders were killed', { tags: 'slow' }, async () => {
     await killed((await holder(directory)).child);
     const { child } = await holder(directory);
     await released(child);
@@ -85,7 +77,7 @@ describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }
     }
   });
 
-  it('goes to exactly one concurrent contender after release', async () => {
+  it('goes to exactly one concurrent contender after release', { tags: 'slow' }, async () => {
     let { child } = await holder(directory);
     for (let round = 0; round < rounds; round++) {
       const contenders = Array.from({ length: 5 }, () => holder(directory));
@@ -97,7 +89,7 @@ describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }
     }
   });
 
-  it('stays with the holder of a recreated directory when the old holder releases', async () => {
+  it('stays with the holder of a recreated directory when the old holder releases', { tags: 'slow' }, async () => {
     const { child } = await holder(directory);
     rmSync(join(root, directory), { recursive: true });
     mkdirSync(join(root, directory));
@@ -106,13 +98,13 @@ describe.each([longPath, 'data'])('a lock on the directory %s', { tags: 'slow' }
     expect((await holder(directory)).output).toBe('directory-in-use');
   });
 
-  it('stays with a paused process', async () => {
+  it('stays with a paused process', { tags: 'slow' }, async () => {
     const { child } = await holder(directory);
     child.kill('SIGSTOP');
     expect((await holder(directory)).output).toBe('directory-in-use');
   });
 
-  it('goes to exactly one of several processes that find the holder dead', async () => {
+  it('goes to exactly one of several processes that find the holder dead', { tags: 'slow' }, async () => {
     for (let round = 0; round < rounds; round++) {
       const contenders = await Promise.all(Array.from({ length: 6 }, () => holder(directory)));
       const outputs = contenders.map(({ output }) => output);

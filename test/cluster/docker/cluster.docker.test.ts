@@ -85,11 +85,6 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       expect(new Set(added)).toEqual(new Set(['agent: NET_ADMIN,NET_RAW,SYS_PTRACE false', 'node: none false']));
     });
 
-    it('has no cut links without a partition', async () => {
-      expect(names(await cluster.partitions.probe!())).toEqual(names(links));
-      expect(await cluster.partitions.dropped()).toEqual([]);
-    });
-
     it('drops packets on a cut link in one direction only', async () => {
       await cluster.partitions.cut('one-way', [{ from: 'n1', to: 'n2' }]);
       expect(names(await cluster.partitions.probe!())).toEqual(allBut('n1>n2'));
