@@ -1,6 +1,7 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { captured, pageAt, root } from '../support/pages.ts';
 import { dist } from './redis-nodes.ts';
 
 function run(example: string) {
@@ -28,4 +29,24 @@ it('kv: the store survives a leader restart, and the old leader catches up from 
   expect(stdout).toContain('500 increments were applied, each exactly once');
   expect(stdout).toMatch(/restarted and caught up from a snapshot: 501 changes/);
   expect(status).toBe(0);
+});
+
+describe('core', () => {
+  const page = pageAt('docs/raft/core.md');
+  const unindented = (code: string): string => code.replaceAll(/^ +/gm, '');
+
+  it('docs/raft/core.md shows what the example prints', () => {
+    const output = execFileSync(process.execPath, [join(root, 'dist/examples/library/core/main.js')], {
+      encoding: 'utf8',
+    });
+    expect(captured(page, /```text\n(.*?)```/gs)).toEqual([output]);
+  });
+
+  it('the code of docs/raft/core.md is that of the example', () => {
+    const excerpts = captured(page, /```ts\n(.*?)```/gs);
+    expect(excerpts).not.toHaveLength(0);
+    for (const excerpt of excerpts) {
+      expect(unindented(pageAt('examples/library/core/main.ts'))).toContain(unindented(excerpt));
+    }
+  });
 });

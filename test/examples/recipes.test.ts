@@ -62,12 +62,6 @@ class Recipes {
   }
 }
 
-let recipes: Recipes | null = null;
-afterEach(async () => {
-  await recipes?.stop();
-  recipes = null;
-});
-
 it('each recipe has a program that is tested', () => {
   expect([...sources.keys()]).toEqual(['config.mjs', 'lock.mjs', 'jobs.mjs', 'ready.mjs', 'sqlite.mjs']);
 });
@@ -75,6 +69,12 @@ it('each recipe has a program that is tested', () => {
 const nodes = ['n1', 'n2', 'n3'];
 
 describe('the recipe for', { tags: 'slow' }, () => {
+  let recipes: Recipes | null = null;
+  afterEach(async () => {
+    await recipes?.stop();
+    recipes = null;
+  });
+
   it('a lock gives each holder a higher token, even if the previous holder never released it', async () => {
     recipes = await Recipes.create();
     for (const node of nodes) {

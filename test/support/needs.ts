@@ -19,7 +19,7 @@ export async function needsDocker(): Promise<boolean> {
   }
 }
 
-/** The path of Chromium, from RAFT_CHAOS_CHROMIUM or the usual locations. False if there is none. */
+/** The path of Chromium, from RAFT_CHAOS_CHROMIUM or the usual paths. False if there is none. */
 export function needsChromium(): string | false {
   const configured = process.env['RAFT_CHAOS_CHROMIUM'];
   const candidates = configured

@@ -53,6 +53,17 @@ function testStaleRead(cases: readonly string[], options: TestOptions = {}): voi
   });
 }
 
+const larger = [
+  'register-unique 1000 10',
+  'register-unique 1000 100',
+  'register-unique 10000 10',
+  'register-unique 3000 20 --crash 0.05',
+  'cas 1000 10',
+  'cas 1000 30',
+  'cas 10000 10',
+  'kv 10000 20 --keys 100',
+];
+
 describe('generated histories', () => {
   testLinearizable(['register-unique 1000 30', 'cas 2000 10 --crash 0.02']);
   testLinearizable(larger, { tags: 'slow' });
@@ -71,14 +82,3 @@ describe('generated histories', () => {
     expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(0);
   });
 });
-
-const larger = [
-  'register-unique 1000 10',
-  'register-unique 1000 100',
-  'register-unique 10000 10',
-  'register-unique 3000 20 --crash 0.05',
-  'cas 1000 10',
-  'cas 1000 30',
-  'cas 10000 10',
-  'kv 10000 20 --keys 100',
-];

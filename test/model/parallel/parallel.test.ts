@@ -17,6 +17,9 @@ function raft(scope: RaftScope, bug: string | null = null) {
 }
 const two: ParallelOptions = { strategy: 'bfs', workers: 2, seed: 1, walks: 1 };
 
+/** Deep enough for the threads to be started, and for the visited set to grow under them. */
+const depth = 10;
+
 describe('a search on several threads', () => {
   it('runs random walks on all threads', async () => {
     const { model, source } = raft({ ...defaultScope, broadcasts: 0, crashes: 0, maxTerm: 1 }, 'forgotten-vote');
@@ -84,6 +87,3 @@ describe('a search on several threads', () => {
     expect(result.completeDepth).toBe(9);
   });
 });
-
-/** Deep enough for the threads to be started, and for the visited set to grow under them. */
-const depth = 10;

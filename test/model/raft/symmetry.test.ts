@@ -18,6 +18,7 @@ import { withProperties } from '../with-properties.ts';
 
 const walks = scaled(10, 60);
 const isQuick = (_: unknown, index: number): boolean => index % 3 === 1;
+const isSlow = (row: unknown, index: number): boolean => !isQuick(row, index);
 
 /** Two permutations that generate all others: a swap and a rotation. */
 const generators = [
@@ -261,5 +262,3 @@ describe('a reduced search has the same outcome for each property', () => {
     expect(new Set(outcomes[0])).toEqual(new Set(['holds']));
   });
 });
-
-const isSlow = (row: unknown, index: number): boolean => !isQuick(row, index);

@@ -25,6 +25,8 @@ function testMutants(cases: typeof mutants, options: TestOptions = {}): void {
   });
 }
 
+const count = scaled(150);
+
 describe('any schedule', () => {
   testMutants(mutants.slice(0, 2));
   testMutants(mutants.slice(2), { tags: 'slow' });
@@ -49,5 +51,3 @@ describe('any schedule', () => {
     }
   });
 });
-
-const count = scaled(150);

@@ -79,7 +79,7 @@ export class Invariants {
 
   onReply(name: NodeId, requestId: number, reply: RequestReply): void {
     const { node, request } = present(this.#cluster.pendingRequests.get(requestId), `${requestId} was asked`);
-    check(node === name, `${name} replies request ${requestId} of ${node}`);
+    check(node === name, `${name} replies to request ${requestId} of ${node}`);
     check(!this.#cluster.replies.has(requestId), `request ${requestId} is answered twice`);
     if (request !== 'read' && reply.ok) {
       this.#checkDone(request, reply.index);

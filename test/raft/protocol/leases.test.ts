@@ -18,6 +18,100 @@ function clusterWithLeases(names: readonly NodeId[] = three, leaseMs = 60): Prot
   return cluster;
 }
 
+/**
+ * Time passes, messages are lost, nodes restart and transfer leadership; no timer fires before it
+ * is due by its node's clock.
+ */
+const actions = fc.constantFrom(
+  'wait',
+  'wait',
+  'deliver',
+  'deliver',
+  'deliver',
+  'broadcast',
+  'read',
+  'read',
+  'partition',
+  'heal',
+  'crash',
+  'transfer',
+);
+const schedules = fc.array(fc.record({ action: actions, pick: fc.nat(1000) }), {
+  minLength: 50,
+  maxLength: 250,
+  size: 'max',
+});
+
+/**
+ * The clocks of the others go `drift` times as fast as that of `a`. The reads that were served are
+ * counted.
+ */
+function runSchedule(
+  schedule: typeof schedules extends fc.Arbitrary<infer T> ? T : never,
+  drift: number,
+  leaseMs: number,
+): number {
+  const cluster = clusterWithLeases(five, leaseMs);
+  for (const name of five) {
+    if (name !== 'a') {
+      cluster.speedUpClock(name, drift);
+    }
+  }
+  let request = 0;
+  for (const { action, pick } of schedule) {
+    const name = five[pick % 5] ?? 'a';
+    if (action === 'wait') {
+      cluster.nowMs += pick % 70;
+    }
+    fireDue(cluster);
+    if (action === 'deliver') {
+      syncAndDeliver(cluster, pick % 60);
+    }
+    if (action === 'broadcast') {
+      cluster.broadcast(cluster.leader ?? name, ++request);
+    }
+    if (action === 'read') {
+      for (const item of five) {
+        cluster.read(item, ++request);
+      }
+    }
+    if (action === 'partition') {
+      cluster.cutOff(...(pick % 3 === 0 ? [name] : [cluster.leader ?? name, name]));
+    }
+    if (action === 'heal') {
+      cluster.heal();
+    }
+    if (action === 'crash') {
+      cluster.crash(name, pick % 3);
+      cluster.restart(name);
+    }
+    if (action === 'transfer' && pick % 4 === 0) {
+      cluster.request(cluster.leader ?? name, ++request, { type: 'transfer-leadership', to: name });
+    }
+  }
+  return cluster.done('read');
+}
+
+function syncAndDeliver(cluster: ProtocolCluster, count: number): void {
+  for (let i = 0; i < count; i++) {
+    for (const name of five) {
+      cluster.sync(name);
+    }
+    cluster.deliver(i % 3 === 0 ? Math.floor(cluster.network.length / 2) : 0);
+  }
+}
+
+function fireDue(cluster: ProtocolCluster): void {
+  for (const name of five) {
+    for (const [timer, { setMs }] of [...cluster.member(name).timers]) {
+      const elapsedMs = cluster.clock(name) - setMs;
+      if (elapsedMs >= (timer === 'heartbeat' ? 25 : 100)) {
+        cluster.timeout(name, timer);
+      }
+    }
+  }
+}
+
 describe('reads under a lease (dissertation, section 6.4.1)', () => {
   it('are served at once, without messages', () => {
     const cluster = clusterWithLeases();
@@ -119,97 +213,3 @@ describe('leases and clocks', () => {
     expect(served).toBeGreaterThan(1000);
   });
 });
-
-/**
- * Time passes, messages are lost, nodes restart and transfer leadership; no timer fires before it
- * is due by its node's clock.
- */
-const actions = fc.constantFrom(
-  'wait',
-  'wait',
-  'deliver',
-  'deliver',
-  'deliver',
-  'broadcast',
-  'read',
-  'read',
-  'partition',
-  'heal',
-  'crash',
-  'transfer',
-);
-const schedules = fc.array(fc.record({ action: actions, pick: fc.nat(1000) }), {
-  minLength: 50,
-  maxLength: 250,
-  size: 'max',
-});
-
-/**
- * The clocks of the others go `drift` times as fast as that of `a`. The reads that were served are
- * counted.
- */
-function runSchedule(
-  schedule: typeof schedules extends fc.Arbitrary<infer T> ? T : never,
-  drift: number,
-  leaseMs: number,
-): number {
-  const cluster = clusterWithLeases(five, leaseMs);
-  for (const name of five) {
-    if (name !== 'a') {
-      cluster.speedUpClock(name, drift);
-    }
-  }
-  let request = 0;
-  for (const { action, pick } of schedule) {
-    const name = five[pick % 5] ?? 'a';
-    if (action === 'wait') {
-      cluster.nowMs += pick % 70;
-    }
-    fireDue(cluster);
-    if (action === 'deliver') {
-      syncAndDeliver(cluster, pick % 60);
-    }
-    if (action === 'broadcast') {
-      cluster.broadcast(cluster.leader ?? name, ++request);
-    }
-    if (action === 'read') {
-      for (const item of five) {
-        cluster.read(item, ++request);
-      }
-    }
-    if (action === 'partition') {
-      cluster.cutOff(...(pick % 3 === 0 ? [name] : [cluster.leader ?? name, name]));
-    }
-    if (action === 'heal') {
-      cluster.heal();
-    }
-    if (action === 'crash') {
-      cluster.crash(name, pick % 3);
-      cluster.restart(name);
-    }
-    if (action === 'transfer' && pick % 4 === 0) {
-      cluster.request(cluster.leader ?? name, ++request, { type: 'transfer-leadership', to: name });
-    }
-  }
-  return cluster.done('read');
-}
-
-function syncAndDeliver(cluster: ProtocolCluster, count: number): void {
-  for (let i = 0; i < count; i++) {
-    for (const name of five) {
-      cluster.sync(name);
-    }
-    cluster.deliver(i % 3 === 0 ? Math.floor(cluster.network.length / 2) : 0);
-  }
-}
-
-function fireDue(cluster: ProtocolCluster): void {
-  for (const name of five) {
-    for (const [timer, { setMs }] of [...cluster.member(name).timers]) {
-      const elapsedMs = cluster.clock(name) - setMs;
-      if (elapsedMs >= (timer === 'heartbeat' ? 25 : 100)) {
-        cluster.timeout(name, timer);
-      }
-    }
-  }
-}

@@ -121,6 +121,15 @@ function wrongSteps(steps: readonly ExplanationStep[]): string[] {
 
 const write: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary: 'write "x" 5' }] }];
 
+/** Runs whose explanation must name the cause. */
+const causes = [
+  ['lost-ack', 1, /responds to client .* although only n\d has (its entry|entry \d+) on disk/],
+  ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
+  ['half-applied', 1, /appends entry .* only part of the transaction/],
+  ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
+  ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
+] as const;
+
 describe('an explanation', () => {
   it('finds the log entry of an operation, and reports which nodes had it when it was acknowledged', () => {
     const stored: TimedEvent = [11, 'n1', { event: 'durable', index: 7 }];
@@ -610,12 +619,3 @@ describe('of a simulated run', () => {
     },
   );
 });
-
-/** Runs whose explanation must name the cause. */
-const causes = [
-  ['lost-ack', 1, /responds to client .* although only n\d has (its entry|entry \d+) on disk/],
-  ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
-  ['half-applied', 1, /appends entry .* only part of the transaction/],
-  ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
-  ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
-] as const;
