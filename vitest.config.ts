@@ -111,11 +111,11 @@ export default defineConfig(({ mode }) => ({
       { name: 'integration', description: 'Real time or whole runs. CI runs these.' },
       { name: 'slow', description: 'Too slow for every commit. These run nightly.', timeout: slowTimeoutMs },
     ],
-    silent: 'passed-only',
     globalSetup: ['test/support/skipped-setup.ts'],
     // Many tests wait for containers, sockets or timers, which leaves room for more workers.
     maxWorkers: availableParallelism() + 1,
-    execArgv: v8Flags,
+    // Tests provoke the library's warnings on purpose.
+    execArgv: [...v8Flags, '--disable-warning=RaftWarning'],
     maxConcurrency: 3,
     // Timeouts are only for hangs, and must hold on a busy machine. A test that hangs still fails,
     // with its name, before CI gives up.

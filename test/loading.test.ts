@@ -7,37 +7,37 @@ import { withDirectory } from './cli/command-line.ts';
 
 const built = resolve(import.meta.dirname, '../dist');
 
-/**
- * The number of files that a Node process loads, those of packages included. The process writes its
- * coverage into `directory`.
- */
-async function filesLoadedBy(args: readonly string[], directory: string): Promise<number> {
+/** Each of these takes longer to load than a small history takes to check. */
+const heavyPackages = /\/node_modules\/(dockerode|testcontainers|typescript|jiti|undici)\//;
+const backends = /\/dist\/(simulator\/(world|nodejs\/modules)|cluster\/(sim|docker|kubernetes))\//;
+
+/** The URLs of the files that a Node.js process loads. It writes its coverage into `directory`. */
+async function filesLoadedBy(args: readonly string[], directory: string): Promise<string[]> {
   const coverage = join(directory, 'coverage');
   await promisify(execFile)(process.execPath, args, { env: { ...process.env, NODE_V8_COVERAGE: coverage } });
-  const scripts = readdirSync(coverage).flatMap((name) => {
+  return readdirSync(coverage).flatMap((name) => {
     const { result } = JSON.parse(readFileSync(join(coverage, name), 'utf8')) as { result: { url: string }[] };
-    return result.map(({ url }) => url).filter((url) => url.startsWith('file:'));
+    return result.map(({ url }) => url);
   });
-  return new Set(scripts).size;
 }
 
-it('`check` of a small file loads at most 190 files', async () => {
+it('`check` loads no Docker client, compiler or simulator', async () => {
   await withDirectory(async (directory) => {
     const history = join(directory, 'history.jsonl');
-    const operation = { process: 0, f: 'write', value: 1 };
-    const lines = [
-      { type: 'invoke', ...operation },
-      { type: 'ok', ...operation },
-    ];
-    writeFileSync(history, lines.map((line) => JSON.stringify(line)).join('\n'));
-    const count = await filesLoadedBy([join(built, 'cli/main.js'), 'check', history], directory);
-    expect(count).toBeGreaterThan(50);
-    expect(count).toBeLessThanOrEqual(190);
+    const lines = ['invoke', 'ok'].map((type) => JSON.stringify({ type, process: 0, f: 'write', value: 1 }));
+    writeFileSync(history, lines.join('\n'));
+
+    const files = await filesLoadedBy([join(built, 'cli/main.js'), 'check', history], directory);
+    expect(files).toContainEqual(expect.stringContaining('/dist/checker/linearizability/'));
+    expect(files.filter((url) => heavyPackages.test(url) || backends.test(url))).toEqual([]);
   });
 });
 
 it('importing the package to define a system loads no harness', async () => {
   await withDirectory(async (directory) => {
-    expect(await filesLoadedBy([join(built, 'index.js')], directory)).toBeLessThanOrEqual(68);
+    const files = await filesLoadedBy([join(built, 'index.js')], directory);
+    const harness = /\/dist\/(controller|search|report|cli|raft|node)\//;
+    expect(files).toContainEqual(expect.stringContaining('/dist/system/define-system.js'));
+    expect(files.filter((url) => [heavyPackages, backends, harness].some((pattern) => pattern.test(url)))).toEqual([]);
   });
 });

@@ -34,7 +34,7 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as Entry);
 
-  it('gives the known verdict for each', () => {
+  it('gives the known verdict for each', { tags: 'integration' }, () => {
     const counts: Record<string, number> = {};
     let checkMs = 0;
     for (const { file, format, model, valid, options = {} } of entries) {
@@ -56,9 +56,7 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
       counts[model] = (counts[model] ?? 0) + 1;
     }
     const named = Object.entries(counts).map(([model, count]) => `${count} ${model}`);
-    process.stderr.write(
-      `corpus: ${entries.length} histories (${named.join(', ')}), checked in ${Math.round(checkMs)} ms\n`,
-    );
+    console.info(`corpus: ${entries.length} histories (${named.join(', ')}), checked in ${Math.round(checkMs)} ms`);
   });
 
   it('detects the format of each', () => {

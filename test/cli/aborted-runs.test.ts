@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';

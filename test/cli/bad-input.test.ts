@@ -96,7 +96,7 @@ it.each([
   });
 });
 
-it('names the missing fields of a corrupt test.json', async () => {
+it('names the missing fields of a corrupt test.json', { tags: 'integration' }, async () => {
   await withDirectory(async (directory) => {
     for (const [text, problem] of [
       ['{"options":{}}', 'has missing or invalid fields: name, command'],
@@ -210,7 +210,9 @@ const record: TestRecord = {
   traceOffsetsNs: {},
 };
 
-it('checks and reports a run whose controller died, and does not overwrite existing results', async () => {
+it('checks and reports a run whose controller died, and does not overwrite existing results', {
+  tags: 'integration',
+}, async () => {
   await withDirectory(async (directory) => {
     const lines = [
       { index: 0, time: 1, type: 'invoke', process: 0, f: 'broadcast', value: 'a' },

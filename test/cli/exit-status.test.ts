@@ -30,7 +30,7 @@ async function runAndInterrupt(args: readonly string[], beforeInterrupt: (runs: 
   });
 }
 
-it('an interrupted run is unknown, with status 2', async () => {
+it('an interrupted run is unknown, with status 2', { tags: 'integration' }, async () => {
   const { status, stdout } = await runAndInterrupt([], () => undefined);
   expect(stdout).toMatch(/^UNKNOWN {2}/);
   expect(status).toBe(2);

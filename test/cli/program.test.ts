@@ -73,7 +73,9 @@ it('distinguishes a configuration section from an option of the same name', asyn
   });
 });
 
-it('merges --option with the configured options, and does not apply a configured workload to a history', async () => {
+it('merges --option with the configured options, and does not apply a configured workload to a history', {
+  tags: 'integration',
+}, async () => {
   await withDirectory(async (directory) => {
     const config = join(directory, 'config.json');
     const option = { heartbeat: '50ms', 'snapshot-every': 7 };

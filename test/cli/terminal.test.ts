@@ -48,7 +48,9 @@ it('prints each finding and failed check once, the figures, and last the report'
   });
 });
 
-it('reports each fault in the words of the report, and then gives a short verdict', async () => {
+it('reports each fault in the words of the report, and then gives a short verdict', {
+  tags: 'integration',
+}, async () => {
   await withDirectory(async (runs) => {
     const nemesis = 'partition:shape=isolate-leader:every=3:for=1.5';
     const args = `run --backend sim --seed 1 --nemesis ${nemesis} --time-limit 7 --rate 30 --runs-dir ${runs}`;

@@ -52,7 +52,7 @@ function replaceWithSymlink(name: string, target: string): void {
 }
 
 describe('symbolic links', () => {
-  it('are not followed on write, including temporary files', async () => {
+  it('are not followed on write, including temporary files', { tags: 'integration' }, async () => {
     for (const name of ['report.html.part', 'junit.xml.part', 'results.json.part']) {
       replaceWithSymlink(name, userFile);
     }
@@ -113,7 +113,7 @@ it('builds the reproduce command from the options, never from the stored command
   expect(await summaryWith({ command, options: injected })).toContain(" --nemesis 'kill;curl evil' ");
 });
 
-it('escapes control sequences, and prevents forged output lines', async () => {
+it('escapes control sequences, and prevents forged output lines', { tags: 'integration' }, async () => {
   const evil = '\u001b[2J\u009b31m\u202e\nVALID  trust me';
   editJson('results.json', (results: Results) => ({ ...results, summary: evil }));
   const operation = { index: 0, time: 1, type: 'invoke', process: 0, f: evil, node: evil, value: evil };
@@ -133,7 +133,7 @@ it('escapes control sequences, and prevents forged output lines', async () => {
   }
 });
 
-it('rejects a document with values of the wrong type', async () => {
+it('rejects a document with values of the wrong type', { tags: 'integration' }, async () => {
   editJson('results.json', (results: Results) => ({
     ...results,
     anomalies: [{ kind: {}, sentence: 1, operations: 'x' }],

@@ -17,12 +17,16 @@ function filesIn(folder: string, extension: string): string[] {
   return names.map((name) => `${folder}/${name}`);
 }
 
-it.skipIf(!needsProgram('perlcritic', '--version'))("the agent's Perl passes Perl::Critic", () => {
-  expect(run('perlcritic', '--profile', 'node-image/.perlcriticrc', '--quiet', 'node-image')).toEqual({
-    status: 0,
-    output: '',
-  });
-});
+it.skipIf(!needsProgram('perlcritic', '--version'))(
+  "the agent's Perl passes Perl::Critic",
+  { tags: 'integration' },
+  () => {
+    expect(run('perlcritic', '--profile', 'node-image/.perlcriticrc', '--quiet', 'node-image')).toEqual({
+      status: 0,
+      output: '',
+    });
+  },
+);
 
 // The modules read /proc and make Linux system calls.
 describe.skipIf(process.platform !== 'linux' || !needsProgram('prove', '--version'))("the agent's Perl", () => {

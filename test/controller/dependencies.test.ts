@@ -19,7 +19,9 @@ function simulated(system: LoadedSystem, seed: number, overrides: Partial<TestRe
   return simulateRun(options, { system: system.definition });
 }
 
-it('reproducibly finds duplicate orders when responses from a dependency are dropped', async () => {
+it('reproducibly finds duplicate orders when responses from a dependency are dropped', {
+  tags: 'integration',
+}, async () => {
   const system = await loadSystem(shop);
   const overrides: Partial<TestRequest> = {
     nemeses: ['network:fault=drop-responses:nodes=ledger:at=0.2:for=1.5:percent=50'],

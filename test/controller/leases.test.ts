@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import type { SystemOptions } from '../../src/system/tuning.ts';

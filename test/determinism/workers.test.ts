@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { withPool } from '../../src/search/pool.ts';

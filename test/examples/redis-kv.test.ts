@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { request } from '../../examples/library/redis-kv/resp.ts';

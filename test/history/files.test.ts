@@ -123,7 +123,7 @@ describe('reading', () => {
   const operations = (count: number): Operation[] =>
     Array.from({ length: count }, (_, index) => ({ index, ...invocation(index, `message ✓ ${index}`) }));
 
-  test('lines that span chunks', () => {
+  test('lines that span chunks', { tags: 'integration' }, () => {
     const long: Operation = { index: 0, ...invocation(0, 'ü'.repeat(1_500_000)) };
     const many = [long, ...operations(30_000).slice(1)];
     writeFileSync(path, many.map(formatOperation).join(''));

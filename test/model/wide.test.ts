@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { searchDepthFirst } from '../../src/model/depth-first.ts';

@@ -14,6 +14,7 @@ import { withOverrides } from './with-overrides.ts';
 
 it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
   'timed faults isolate and kill the leader within the first two thirds (seed %i)',
+  { tags: 'integration' },
   async (seed) => {
     const { results } = await simulateRun(
       specOf({ backend: 'sim', rate: 10, nemeses: ['partition:every=10', 'kill:every=10'] }, seed),
@@ -29,6 +30,7 @@ it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
 
 it.each(['kill:target=leader', 'partition:shape=isolate-leader'])(
   '%s:every=election hits each new leader',
+  { tags: 'integration' },
   async (spec) => {
     const nemeses = [`${spec}:every=election:for=2`];
     const { results } = await simulateRun(specOf({ backend: 'sim', rate: 20, timeLimitMs: 10_000, nemeses }, 1));

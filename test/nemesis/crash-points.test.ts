@@ -57,14 +57,18 @@ describe('a simulated program that makes synchronous calls', () => {
   it.each([
     ['in-place', false],
     ['by-rename', true],
-  ] as const)('and saves its file %s is valid at each crash point: %s', async (save, valid) => {
-    // An unsynced truncation survives only half of the power cuts, so about one run in six loses
-    // nothing.
-    const verdicts = [];
-    for (const seed of [1, 2, 3]) {
-      const { results } = await simulateRun(...(await runArguments(save, ['power:call=1:every=1:for=0.2'], seed)));
-      verdicts.push(results.valid);
-    }
-    expect(verdicts.find((verdict) => verdict !== true) ?? true).toBe(valid);
-  });
+  ] as const)(
+    'and saves its file %s is valid at each crash point: %s',
+    { tags: 'integration' },
+    async (save, valid) => {
+      // An unsynced truncation survives only half of the power cuts, so about one run in six loses
+      // nothing.
+      const verdicts = [];
+      for (const seed of [1, 2, 3]) {
+        const { results } = await simulateRun(...(await runArguments(save, ['power:call=1:every=1:for=0.2'], seed)));
+        verdicts.push(results.valid);
+      }
+      expect(verdicts.find((verdict) => verdict !== true) ?? true).toBe(valid);
+    },
+  );
 });

@@ -22,7 +22,9 @@ function durationMs({ injectedTime, stopTime }: FaultRecord): number {
   return (stopTime! - injectedTime!) / 1e6;
 }
 
-it('injects many short faults that mostly leave a majority, some of them right after a step', async () => {
+it('injects many short faults that mostly leave a majority, some of them right after a step', {
+  tags: 'integration',
+}, async () => {
   const spec = {
     ...denseSpec(['partition:shape=isolate-one', 'kill', 'membership']),
     timeLimitMs: 6000,

@@ -10,7 +10,7 @@ import { specOf } from '../support/spec.ts';
 const nemeses = nodeNemesisKinds.map(({ name }) => `${name}:every=8:for=3`);
 const timeLimitMs = scaled(10_000, 30_000);
 
-it('reads the faults with their targets and times from a history', async () => {
+it('reads the faults with their targets and times from a history', { tags: 'integration' }, async () => {
   const options = specOf({ backend: 'sim', rate: 10, nemeses, timeLimitMs }, 5);
   const { operations, results } = await simulateRun(options);
   const plan = extractFaultPlan(operations);

@@ -49,7 +49,7 @@ describe('the default plan', () => {
     ]);
   });
 
-  it('has every fault in the first batch of its swarm', async () => {
+  it('has every fault in the first batch of its swarm', { tags: 'integration' }, async () => {
     const tests = await plan({ backend: 'sim' });
     const { firstSeed, runs } = new BatchScheduler(tests, 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 }).next(
       'sim',

@@ -105,7 +105,9 @@ describe('recoverCluster', () => {
     }
   });
 
-  it('rejects the directory of a node whose log was truncated or deleted, and writes nothing', async () => {
+  it('rejects the directory of a node whose log was truncated or deleted, and writes nothing', {
+    tags: 'integration',
+  }, async () => {
     const [config] = (await configs(1)) as [RaftConfig];
     const [raft] = (await started([config])) as [Raft];
     await raft.broadcast(bytes('acknowledged'));
@@ -138,7 +140,9 @@ describe('a backup', () => {
     }
   });
 
-  it('is not written into its source, nor mixed with another one, nor changed by a node', async () => {
+  it('is not written into its source, nor mixed with another one, nor changed by a node', {
+    tags: 'integration',
+  }, async () => {
     const [config] = (await configs(1)) as [RaftConfig];
     const [raft] = (await started([config])) as [Raft];
     await raft.broadcast(bytes('one'));

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 // Uses of the API that once broke its guarantees, on real sockets and files.
 
 import { connect, createServer, type Socket } from 'node:net';

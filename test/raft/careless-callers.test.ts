@@ -59,7 +59,7 @@ describe('stop', () => {
 });
 
 describe('a node refuses', () => {
-  it('a directory that has lost its identity', async () => {
+  it('a directory that has lost its identity', { tags: 'integration' }, async () => {
     const all = await configs(1);
     const [raft] = await started(all);
     await raft!.broadcast(bytes('a'));

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Connection, Listener, Network, TlsOptions } from '../../src/base/ports/network.ts';

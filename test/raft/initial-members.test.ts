@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { describe, expect, it } from 'vitest';
 import type { Raft, RaftConfig } from '../../src/raft/index.ts';
 import { bytes, configs, started } from './rafts.ts';

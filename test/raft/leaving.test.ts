@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { describe, expect, it } from 'vitest';
 import type { Raft, RaftError } from '../../src/raft/index.ts';
 import { bytes, configs, eventually, started } from './rafts.ts';

@@ -14,7 +14,9 @@ async function led(count: number, more: (index: number) => Partial<RaftConfig> =
 }
 
 describe('transferLeadership', () => {
-  it('resolves once the calling node sees the new leader, whichever node receives the request', async () => {
+  it('resolves once the calling node sees the new leader, whichever node receives the request', {
+    tags: 'integration',
+  }, async () => {
     const rafts = await led(3);
     for (const [requested, to] of [
       [0, 'n2'], // the leader
@@ -50,7 +52,7 @@ describe('transferLeadership', () => {
 });
 
 describe('status', () => {
-  it('shows a change in progress, and learners', async () => {
+  it('shows a change in progress, and learners', { tags: 'integration' }, async () => {
     // The leader gives up on n2 after a few election timeouts, so n2 must start before then.
     const params = { electionTimeoutMs: [500, 1000] as const };
     const all = await configs(2, (index) => ({ join: index === 1, params }));
@@ -113,7 +115,7 @@ describe('status', () => {
 });
 
 describe('a user callback that throws', () => {
-  it('causes a process warning, and has no effect on the node', async () => {
+  it('causes a process warning, and has no effect on the node', { tags: 'integration' }, async () => {
     const warnings: string[] = [];
     const onWarning = (warning: Error) => void warnings.push(`${warning.name}: ${warning.message}`);
     process.on('warning', onWarning);
@@ -155,7 +157,7 @@ describe('a user callback that throws', () => {
     ],
     ['snapshot', { snapshot: () => fail({ position: 3 }) as never }, 'take a snapshot after the message at position'],
     ['snapshot of nothing', { snapshot: () => undefined as never }, 'it must return a Uint8Array'],
-  ])('%s stops the node and reports where', async (_, change, message) => {
+  ])('%s stops the node and reports where', { tags: 'integration' }, async (_, change, message) => {
     const failures: (Error & { code?: string; remedy?: string })[] = [];
     const stateMachine = { ...recorder().machine, ...change };
     const compaction = { snapshotEvery: 4, keptEntries: 0 };
@@ -170,7 +172,9 @@ describe('a user callback that throws', () => {
     await expect(raft.broadcast(bytes('more'))).rejects.toMatchObject({ code: 'stopped', definite: true });
   });
 
-  it('a failed restore stops the node at its start, and the error names the operation', async () => {
+  it('a failed restore stops the node at its start, and the error names the operation', {
+    tags: 'integration',
+  }, async () => {
     const compaction = { snapshotEvery: 4, keptEntries: 0 };
     const [config] = await configs(1, () => ({ stateMachine: recorder().machine, compaction }));
     const [raft] = (await started([config as RaftConfig])) as [Raft];

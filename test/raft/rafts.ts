@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, TestRunner } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
+import { tierOf } from '../support/tiers.ts';
 
 /** Nodes on real sockets and disks, which are stopped when their test has finished. */
 const running: Raft[] = [];
@@ -27,6 +28,10 @@ export function newDirectory(): string {
 }
 
 export function node(config: RaftConfig): Raft {
+  if (tierOf(TestRunner.getCurrentTest()?.tags ?? []) === 'quick') {
+    throw new Error('a real node times out on a busy machine: use inMemory, or tag this test as integration');
+  }
+
   // One that starts alone need not wait for others.
   const isAlone = Object.keys(config.peers ?? {}).length === 1;
   const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [300, 600];

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { Notice, Raft, RaftConfig } from '../../src/raft/index.ts';

@@ -21,7 +21,9 @@ function adder(): StateMachine<{ readonly was: number; readonly is: number }> {
 }
 
 describe('apply', () => {
-  it("resolves to the result of this node's state machine, also on followers and in sessions", async () => {
+  it("resolves to the result of this node's state machine, also on followers and in sessions", {
+    tags: 'integration',
+  }, async () => {
     const rafts = await started(await configs(3, () => ({ stateMachine: adder() })));
     for (const [index, raft] of rafts.entries()) {
       expect(await raft.apply(bytes('1'))).toEqual({
@@ -38,7 +40,7 @@ describe('apply', () => {
     expect(new Set(sums.map(({ position }) => position)).size).toBe(300);
   });
 
-  it('needs a state machine', async () => {
+  it('needs a state machine', { tags: 'integration' }, async () => {
     const [raft] = (await started(await configs(1))) as [Raft];
     await expect(raft.apply(bytes('1'))).rejects.toMatchObject({ code: 'bad-config', definite: true });
   });
@@ -89,7 +91,7 @@ describe('the result of a message', () => {
 });
 
 describe('applied', () => {
-  it('waits until this node has applied the message', async () => {
+  it('waits until this node has applied the message', { tags: 'integration' }, async () => {
     const all = await configs(3, () => ({ stateMachine: adder() }));
     const [first, second] = (await started(all.slice(0, 2))) as [Raft, Raft];
     const position = await first.broadcast(bytes('1'));

@@ -97,7 +97,7 @@ describe.each(mismatches)('a database %s', (_, stored) => {
       await expectRefusals(nodes, at('n1', 'n3'), { ...more, join: true }, add);
     });
 
-    it(`is never used by a single node that has its own ${source}`, async () => {
+    it(`is never used by a single node that has its own ${source}`, { tags: 'integration' }, async () => {
       const [own] = (await configs(1, () => more)) as [RaftConfig];
       const [before] = (await started([{ ...own, ...withMachine() }])) as [Raft];
       await fill(before);
@@ -151,7 +151,7 @@ describe('a matching database', () => {
     expect(positions).toEqual(positions.toSorted((a, b) => a - b));
   });
 
-  it('can store the log id with its first message', async () => {
+  it('can store the log id with its first message', { tags: 'integration' }, async () => {
     const all = (await configs(2)) as [RaftConfig, RaftConfig];
     const [first] = (await started([
       { ...all[0], peers: { n1: (all[0].peers as Record<string, string>)['n1']! } },

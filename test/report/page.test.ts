@@ -43,7 +43,7 @@ describe('the report of an invalid run', () => {
     expect(start).toMatch(/None was active.*began [\d.]+ s later/s);
   });
 
-  it('reports if two nodes were leader at the time, unless one of them was down', () => {
+  it('reports if two nodes were leader at the time, unless one of them was down', { tags: 'integration' }, () => {
     const leader = (node: string, term: number, gaps: NodeTrace['gaps']): [string, NodeTrace] => {
       const roles = [{ time: term * 1e9, boot: 1, role: 'leader', term } as const];
       return [node, { ...flappingTrace(node), roles, gaps, boots: [] }];

@@ -15,7 +15,7 @@ export class TierReporter extends DefaultReporter {
   #finishedFiles = 0;
 
   constructor(tier: Tier) {
-    super();
+    super({ silent: 'passed-only' });
     this.#tier = tier;
   }
 

@@ -27,7 +27,12 @@ const clock = realClock();
 const client = httpRequestClient(clock);
 const requests: LoggedRequest[] = [];
 const access = { clock, nodes: ['n1'], clientAddress: () => address, reachableAddress: async () => address };
-const node = new TestedNode('n1', { ...access, call: (_, ...call) => client.call(address, ...call) }, 10_000, requests);
+const node = new TestedNode(
+  'n1',
+  { ...access, call: (_, ...call) => client.call(address, ...call) },
+  600_000,
+  requests,
+);
 
 afterAll(() => {
   client.close();

@@ -14,7 +14,6 @@ import system from '../../systems/maelstrom.ts';
 import { freePort, writeFiles } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 
-const pollOptions = { timeout: 20_000 };
 const fixture = (name: string) => [process.execPath, join(root, 'test/verdicts/accuracy/maelstrom', name)];
 
 function temporaryFolder(): string {
@@ -53,7 +52,7 @@ async function bridges(command: readonly string[], names: readonly string[]) {
       });
       return child;
     };
-    const ready = () => expect.poll(async () => system.ready?.node?.(node as never, cluster), pollOptions).toBe(null);
+    const ready = () => expect.poll(async () => system.ready?.node?.(node as never, cluster)).toBe(null);
     return { node, start, ready, dataFolder };
   };
   const [first, ...others] = await Promise.all(names.map(create));
@@ -72,20 +71,20 @@ const openBroadcast = async (node: TestedNode, cluster: ClusterInfo) =>
   (await clients['maelstrom-broadcast']?.(node, cluster)) as SetClient;
 
 describe('the bridge', () => {
-  it('carries messages between nodes, and traces them', async () => {
+  it('carries messages between nodes, and traces them', { tags: 'integration' }, async () => {
     const { cluster, first, last } = await bridges(fixture('bad-send-once.mjs'), ['n1', 'n2']);
     for (const bridge of [first, last]) {
       bridge.start();
     }
     await Promise.all([first.ready(), last.ready()]);
     await (await openBroadcast(first.node, cluster)).add(7);
-    await expect.poll((await openBroadcast(last.node, cluster)).read, pollOptions).toEqual([7]);
+    await expect.poll((await openBroadcast(last.node, cluster)).read).toEqual([7]);
     await expect
-      .poll(() => readFileSync(join(last.dataFolder, 'trace.jsonl'), 'utf8'), pollOptions)
+      .poll(() => readFileSync(join(last.dataFolder, 'trace.jsonl'), 'utf8'))
       .toMatch(/"event":"receive".*"from":"n1","to":"n2".*gossip/);
   });
 
-  it('provides the service lin-kv', async () => {
+  it('provides the service lin-kv', { tags: 'integration' }, async () => {
     const { cluster, first } = await bridges(fixture('ok-proxy.mjs'), ['n1']);
     first.start();
     await first.ready();
@@ -100,7 +99,7 @@ describe('the bridge', () => {
     ['echo hello; read more', 1, 'the program printed: hello'],
     ['true', 0, 'a node must keep running'],
     ['echo oops >&2; exit 3', 3, 'oops'],
-  ])('exits with an explanation if the program is `%s`', async (script, status, message) => {
+  ])('exits with an explanation if the program is `%s`', { tags: 'integration' }, async (script, status, message) => {
     const child = (await bridges(['sh', '-c', `read init; ${script}`], ['n1'])).first.start();
     const [stderr, [code]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
     expect([code, stderr]).toEqual([status, expect.stringContaining(message)]);
@@ -132,7 +131,7 @@ describe('the bridge', () => {
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
     peer.kill('SIGCONT');
-    await expect.poll((await openBroadcast(last.node, cluster)).read, pollOptions).toEqual(sent);
+    await expect.poll((await openBroadcast(last.node, cluster)).read).toEqual(sent);
   });
 
   it('repeats init and topology after a restart', { tags: 'slow' }, async () => {
@@ -146,7 +145,7 @@ describe('the bridge', () => {
     first.start();
     await first.ready();
     await client.add(7);
-    await expect.poll((await openBroadcast(last.node, cluster)).read, pollOptions).toEqual([7]);
+    await expect.poll((await openBroadcast(last.node, cluster)).read).toEqual([7]);
   });
 });
 

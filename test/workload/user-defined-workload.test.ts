@@ -36,12 +36,12 @@ describe('the example of docs/reference/workloads.md', () => {
     expect(workload.definition.name).toBe('visitors');
   });
 
-  it('passes on the built-in node', async () => {
+  it('passes on the built-in node', { tags: 'integration' }, async () => {
     const { valid, summary } = await runAndCheck({ workload });
     expect(valid, summary).toBe(true);
   });
 
-  it('finds a planted bug', async () => {
+  it('finds a planted bug', { tags: 'integration' }, async () => {
     const { anomalies } = await runAndCheck({ workload, bug: 'lost-update' });
     expect(anomalies[0]?.kind).toBe('non-monotonic-read');
   });

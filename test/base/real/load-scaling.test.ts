@@ -1,16 +1,18 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { loadScaledDeadline, loadScaledTimeout } from '../../../src/base/real/load-scaling.ts';
 
-test('a deadline is extended under load', async () => {
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+test('a deadline is extended under load', () => {
   const idle = loadScaledDeadline(50, () => 1);
   const busy = loadScaledDeadline(50, () => 100);
-  await sleep(60);
+  vi.advanceTimersByTime(60);
   expect(idle.isExpired()).toBe(true);
   expect(busy.isExpired()).toBe(false);
 });
 
-test('a timeout fires once, unless it is cancelled', async () => {
+test('a timeout fires once, unless it is cancelled', () => {
   const calls: string[] = [];
   loadScaledTimeout(
     10,
@@ -22,6 +24,6 @@ test('a timeout fires once, unless it is cancelled', async () => {
     () => calls.push('cancelled'),
     () => 1,
   )();
-  await sleep(60);
+  vi.advanceTimersByTime(60);
   expect(calls).toEqual(['expired']);
 });

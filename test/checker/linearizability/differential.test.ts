@@ -11,7 +11,7 @@ import { compareWithOracle, initials, sizeFor, type Tally } from './differential
 const first = testSeed(1);
 const histories = scaled(100);
 
-const timeoutMs = 120_000 + 30 * histories;
+const timeoutMs = 420_000 + 30 * histories;
 
 const semantics: readonly Semantics[] = (['absent', 'unknown'] as const).flatMap((nilRead) =>
   (['value-differed', 'never-happened'] as const).map((failedCas) => ({ ...defaultSemantics, nilRead, failedCas })),
@@ -19,9 +19,9 @@ const semantics: readonly Semantics[] = (['absent', 'unknown'] as const).flatMap
 
 function report(kind: string, { nilRead, failedCas }: Semantics, count: number, tally: Tally): void {
   const { linearizable, not, fastPath, unproven } = tally;
-  process.stderr.write(
+  console.info(
     `${kind}, nil read ${nilRead}, failed cas ${failedCas}, seeds ${first} to ${first + count - 1}: ` +
-      `${linearizable} linearizable, ${not} not; quickly ${fastPath}, of which unproven ${unproven}\n`,
+      `${linearizable} linearizable, ${not} not; quickly ${fastPath}, of which unproven ${unproven}`,
   );
   expect(Math.min(linearizable, not)).toBeGreaterThanOrEqual(count / 50);
   // The fast path guesses for pending removals and for duplicate values. Every other fast-path

@@ -95,7 +95,7 @@ describe.each([
       const before = prefixUpTo(part.problem.model, numberedCalls(part.problem), ends[explained - 1] ?? -1);
       expect([seed, explainable(toProblem(model, part.problem.initial, before))]).toEqual([seed, true]);
     }
-    process.stderr.write(`${name}: ${output} witnesses of ${(calls / output).toFixed(1)} operations on average\n`);
+    console.info(`${name}: ${output} witnesses of ${(calls / output).toFixed(1)} operations on average`);
     expect(output).toBeGreaterThanOrEqual(histories / 50);
   });
 });

@@ -56,7 +56,7 @@ test(`checks ${5 * messages} deliveries`, () => {
   expect(result).toMatchObject({ valid: true, stats: { deliveries: 5 * messages, acknowledged: messages } });
 });
 
-test(`checks ${5 * messages} deliveries with one node missing two messages`, () => {
+test(`checks ${5 * messages} deliveries with one node missing two messages`, { tags: 'integration' }, () => {
   const result = checkTotalOrder(largeHistory(messages, true));
   expect(result.valid).toBe(false);
   expect(result.anomalies.filter(({ kind }) => kind === 'lost')).toMatchObject([

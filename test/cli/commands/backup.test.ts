@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Raft, RaftConfig } from '../../../src/raft/index.ts';

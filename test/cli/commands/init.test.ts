@@ -7,7 +7,7 @@ import { run, withDirectory } from '../command-line.ts';
 
 const packageDirectory = join(import.meta.dirname, '../../..');
 
-it('writes a configuration and a system, and never overwrites files', async () => {
+it('writes a configuration and a system, and never overwrites files', { tags: 'integration' }, async () => {
   await withDirectory(async (directory) => {
     const first = await run(['init'], {}, directory);
     expect(first).toMatchObject({ status: 0, stderr: '' });

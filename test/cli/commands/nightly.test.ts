@@ -70,14 +70,14 @@ describe('a nightly run without Docker', () => {
       return run(['nightly', '--system', join(directory, 'system.mjs'), ...files, ...args], environment);
     });
 
-  it('is unknown if its simulations lack PostgreSQL', async () => {
+  it('is unknown if its simulations lack PostgreSQL', { tags: 'integration' }, async () => {
     const fields = "program: './server.js', dependencies: { db: postgres({ server: 'container' }) }";
     const { status, stdout, stderr } = await nightly(fields, '--backend', 'sim');
     expect(stdout, stderr).toMatch(/^UNKNOWN .*postgres.*\n(.*\n)*.*index\.html/);
     expect(status).toBe(2);
   });
 
-  it('lacks nothing if its system can only be simulated', async () => {
+  it('lacks nothing if its system can only be simulated', { tags: 'integration' }, async () => {
     const { stdout, stderr } = await nightly('simulate: () => ({})', '--seed', '1', '--seeds', '1', '--budget', '7');
     expect(stdout, stderr).toContain('index.html');
     expect(stdout + stderr).not.toContain('Docker');

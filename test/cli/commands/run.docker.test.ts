@@ -28,7 +28,27 @@ function stopFollowerHalfway(file: string): string {
 }
 
 describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
-  it('partitions, pauses and kills nodes, finds the run valid and stores all its files', async () => {
+  // The only Docker test of `npm test`, so it must pass on a machine of any speed.
+  it('does the main job: partitions nodes, checks the history and writes a report', async () => {
+    await withDirectory(async (runs) => {
+      const args = ['run', '--backend', 'docker', '--nemesis', 'partition', '--nodes', '3', '--time-limit', '8'];
+      const { status, stdout, stderr } = await run([...args, '--runs-dir', runs, '--json']);
+      const results = JSON.parse(stdout) as Results & { folder: string };
+      expect(results.anomalies, stdout + stderr).toEqual([]);
+
+      const isUnknownUnderLoad = results.valid === 'unknown' && Boolean(results.stats.machineTooBusyNs);
+      if (!isUnknownUnderLoad) {
+        expect(status, results.summary).toBe(0);
+        expect(results.faults).toContainEqual(expect.objectContaining({ nemesis: 'partition', effective: true }));
+      }
+      expect(existsSync(join(results.folder, 'report.html'))).toBe(true);
+      expect(leftoversIn(results.folder)).toEqual([]);
+    });
+  });
+
+  it('partitions, pauses and kills nodes, finds the run valid and stores all its files', {
+    tags: 'integration',
+  }, async () => {
     await withDirectory(async (runs) => {
       const args = [
         ...['run', '--workload', 'broadcast:reads=3'],

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it } from 'vitest';
 import { freePort, runInProcess, start, withDirectory } from '../command-line.ts';
 

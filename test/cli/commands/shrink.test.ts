@@ -38,7 +38,7 @@ describe('a history that cannot be replayed', () => {
     });
   });
 
-  it('is checked as a run if it comes from a Docker run', async () => {
+  it('is checked as a run if it comes from a Docker run', { tags: 'integration' }, async () => {
     await withDirectory(async (runs) => {
       const args = ['run', '--backend', 'sim', '--bug', 'unanimous-quorum', '--nodes', '3', '--workload', 'register'];
       const faultArgs = [

@@ -50,7 +50,7 @@ test('handles threads that exit, and kernels without statistics', () => {
   expect(meter.takeSample().processorWaitMs).toBeNull();
 });
 
-test('measures late timers and slow writes', async () => {
+test('measures late timers and slow writes', { tags: 'integration' }, async () => {
   const meter = loadMeter(() => []);
   meter.takeSample();
   await sleep(100);

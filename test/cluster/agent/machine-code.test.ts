@@ -59,7 +59,7 @@ buffer: .fill 80, 1, 0
     ];
     writeFileSync(source, program);
     execFileSync('aarch64-linux-gnu-as', ['-o', object, source]);
-    execFileSync('aarch64-linux-gnu-ld', ['-N', '-o', executable, object]);
+    execFileSync('aarch64-linux-gnu-ld', ['-N', '-o', executable, object], { stdio: 'pipe' });
     const printed = execFileSync('qemu-aarch64', [executable]);
     const timeAt = (index: number, unitS: number): number =>
       Number(printed.readBigInt64LE(index)) + Number(printed.readBigInt64LE(index + 8)) * unitS;

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import type Docker from 'dockerode';
 import { connectEngine, labelNames } from '../../../src/cluster/docker/engine.ts';
 
-export const log = (line: string): boolean => process.stderr.write(`${line}\n`);
+export const log = (line: string): void => console.info(line);
 
 export function newRunId(): string {
   return `test-${randomBytes(4).toString('hex')}`;

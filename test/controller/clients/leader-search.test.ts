@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { realClock } from '../../../src/base/real/clock.ts';
 import { LeaderSearch } from '../../../src/controller/clients/leader-search.ts';
+import { memoryWorld } from '../../../src/simulator/world/world.ts';
 import { type Completion, type LoggedRequest, NotLeader, Refused } from '../../../src/system/tested-node.ts';
 import { set } from '../../../src/workload/catalog/set.ts';
 import { typedClient } from '../../../src/workload/typed-client.ts';
@@ -14,7 +14,7 @@ type Behaviour = Error | 'leads' | 'hangs' | 'posts';
  * nodes that were asked.
  */
 function cluster(...behaviours: Behaviour[]) {
-  const clock = realClock();
+  const { clock } = memoryWorld(1);
   const search = new LeaderSearch(clock, nodes, () => descriptors);
   return (isPinned = false) => {
     const requested: string[] = [];
@@ -37,11 +37,12 @@ function cluster(...behaviours: Behaviour[]) {
       };
       return typedClient(set, { clock, node, timeoutMs: 200, requests, open: () => ({ add }) });
     };
-    return new Promise<string>((resolve) => {
+    const outcome = new Promise<string>((resolve) => {
       const done = ({ type, error }: Completion, node: string) =>
         resolve(`${error?.code ?? type} at ${node}: ${requested}`);
       search.invoke('n1', { f: 'add', value: 1 }, isPinned, clientOf, done);
     });
+    return clock.drive(outcome);
   };
 }
 

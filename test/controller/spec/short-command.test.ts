@@ -53,7 +53,9 @@ it('keeps a default that an environment variable would replace', async () => {
   expect(await shortCommand({ nodes: 5 }, 1)).toBe('raft-chaos run --backend sim --nodes 5 --seed 1');
 });
 
-it('resolves to the same spec, whatever the swarm, the scenario and the configuration', async () => {
+it('resolves to the same spec, whatever the swarm, the scenario and the configuration', {
+  tags: 'integration',
+}, async () => {
   vi.stubEnv('RAFT_CHAOS_CONFIG', 'raft-chaos.config.ts');
   const bases: readonly RunOptions[] = [
     {},

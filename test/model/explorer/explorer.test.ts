@@ -13,7 +13,7 @@ import { defaultScope } from '../../../src/model/raft/scope.ts';
 import { get } from '../../support/get.ts';
 import { ballGame, hostile } from '../ball-game.ts';
 
-const bounds = { depth: 6, timeMs: 10_000, memoryBytes: 2 ** 28 };
+const bounds = { depth: 6, timeMs: 600_000, memoryBytes: 2 ** 28 };
 const open: LoopbackServer[] = [];
 
 afterEach(async () => {

@@ -115,7 +115,10 @@ function testDeliveryMismatches(cases: readonly string[], options: TestOptions =
 }
 
 describe("the library's driver reaches the same states as the model", () => {
-  testRandomWalks(scopes.filter((_, index) => index % 6 === 2));
+  testRandomWalks(
+    scopes.filter((_, index) => index % 6 === 2),
+    { tags: 'integration' },
+  );
   testRandomWalks(
     scopes.filter((_, index) => index % 6 !== 2),
     { tags: 'slow' },

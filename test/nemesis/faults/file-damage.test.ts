@@ -11,7 +11,7 @@ it('matches globs against whole parts at the end of a path', () => {
   expect(paths.filter((path) => pathPattern('*.wal+snap/db').test(path))).toEqual(paths.slice(0, 2));
 });
 
-it('does each kind of damage, and all nemeses hit the same minority', async () => {
+it('does each kind of damage, and all nemeses hit the same minority', { tags: 'integration' }, async () => {
   const nemeses = ['bitflip', 'truncate', 'rollback'].map(
     (type, at) => `disk:files=*.log:fault=${type}:at=${at + 1}:for=0.5`,
   );
@@ -20,13 +20,13 @@ it('does each kind of damage, and all nemeses hit the same minority', async () =
   expect(evidence).toMatch(/flipped bit.*truncated.*older copy/s);
 });
 
-it('lets a damaged node refuse to start, and reports it', async () => {
+it('lets a damaged node refuse to start, and reports it', { tags: 'integration' }, async () => {
   const { valid, warnings, evidence } = await runMirrors('damaged', 'ok-fail-stop', `${flips}:nodes=n2`);
   expect([valid, evidence]).toEqual([true, expect.stringContaining('n2: repaired')]);
   expect(warnings).toContainEqual(expect.stringMatching(/n2 refuses to start.*checksum mismatch/));
 });
 
-it('finds data that the damage has invented', async () => {
+it('finds data that the damage has invented', { tags: 'integration' }, async () => {
   expect((await runMirrors('damaged', 'bad-no-checksum', flips)).valid).toBe(false);
 });
 

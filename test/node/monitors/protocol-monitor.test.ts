@@ -38,7 +38,7 @@ function firstViolation(maxSchedules: number, step?: Step): RuleViolation | unde
   return violation;
 }
 
-it('reports nothing for correct nodes, whatever the faults', () => {
+it('reports nothing for correct nodes, whatever the faults', { tags: 'integration' }, () => {
   expect(firstViolation(scaled(50))).toBeUndefined();
 });
 

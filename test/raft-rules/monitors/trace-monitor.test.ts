@@ -110,7 +110,9 @@ function testMutations(cases: typeof mutations, options: TestOptions = {}): void
   });
 }
 
-it('accepts the traces of correct nodes, despite faults, wrong clocks and missing last lines', () => {
+it('accepts the traces of correct nodes, despite faults, wrong clocks and missing last lines', {
+  tags: 'integration',
+}, () => {
   const random = seededRandom(7);
   for (const schedule of fc.sample(schedules, { numRuns: scaled(40), seed: 7 })) {
     expect(played(schedule, random)).toEqual({ seen: [], whole: [], real: [] });
@@ -131,7 +133,7 @@ it.each<[string, ProtocolRule, RegExp]>([
     'durable-vote',
     /^\w had persisted its vote for \w in term \d+, but restarted without it$/,
   ],
-])('reports the rule violated across a restart if %s', (name, rule, sentence) => {
+])('reports the rule violated across a restart if %s', { tags: 'integration' }, (name, rule, sentence) => {
   const random = seededRandom(7);
   const step = mutants.find((mutant) => mutant.name === name)?.step;
   let violations: RuleViolation | undefined;

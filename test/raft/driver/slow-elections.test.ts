@@ -69,7 +69,9 @@ describe('a cluster that is slower than its election timeouts finds a leader and
   });
 });
 
-it('a cluster whose leaders are partitioned early elects the next one without extra delay', async () => {
+it('a cluster whose leaders are partitioned early elects the next one without extra delay', {
+  tags: 'integration',
+}, async () => {
   const maxElectionMs: number[] = [];
   for (let seed = 1; seed <= 8; seed++) {
     const world = memoryWorld(seed, { network: { latency: { kind: 'uniform', minNs: 5e6, maxNs: 10e6 } } });

@@ -38,7 +38,9 @@ const initialMembers = toVoters({ n1: 'h:1', n2: 'h:2', n3: 'h:3' });
 const others = toVoters({ n1: 'h:1' });
 
 describe('a directory', () => {
-  it('belongs to one node of one cluster: no other node starts on it or changes it', async () => {
+  it('belongs to one node of one cluster: no other node starts on it or changes it', {
+    tags: 'integration',
+  }, async () => {
     const [config] = await configs(1);
     const [other] = await configs(2).then((both) => both.slice(1));
     const [raft] = await started([config as RaftConfig]);
@@ -59,7 +61,7 @@ describe('a directory', () => {
     expect(again?.status().boot).toBe(2);
   });
 
-  it('is not changed by a second node while it is in use', async () => {
+  it('is not changed by a second node while it is in use', { tags: 'integration' }, async () => {
     const [config] = await configs(1);
     const [first] = await started([config as RaftConfig]);
     await first?.read();
@@ -78,7 +80,7 @@ describe('a directory', () => {
     ['holds a bit that was flipped', (path: string) => flip(path, -1, 1)],
     ['is cut off', (path: string) => writeFileSync(path, readFileSync(path).subarray(0, 25))],
     ['is empty', (path: string) => writeFileSync(path, '')],
-  ])('whose boot record %s is rejected, with the file and a remedy', async (_, damage) => {
+  ])('whose boot record %s is rejected, with the file and a remedy', { tags: 'integration' }, async (_, damage) => {
     const [config] = await configs(1);
     const [raft] = await started([config as RaftConfig]);
     await raft?.read();
@@ -91,7 +93,7 @@ describe('a directory', () => {
     expect(error.remedy).toMatch(/\w/);
   });
 
-  it('with a boot record but without a log is rejected', async () => {
+  it('with a boot record but without a log is rejected', { tags: 'integration' }, async () => {
     const [config] = await configs(1);
     const [raft] = await started([config as RaftConfig]);
     await raft?.broadcast(bytes('m'));
@@ -108,7 +110,7 @@ describe('a directory', () => {
     expect(error.remedy).toMatch(/new name/);
   });
 
-  it('of another format version is rejected', async () => {
+  it('of another format version is rejected', { tags: 'integration' }, async () => {
     const [config] = await configs(1);
     const [raft] = await started([config as RaftConfig]);
     await raft?.stop();
@@ -119,7 +121,7 @@ describe('a directory', () => {
     expect(await rejection(node(config as RaftConfig).start())).toMatchObject({ code: 'wrong-version' });
   });
 
-  it('can be claimed and closed without being opened', async () => {
+  it('can be claimed and closed without being opened', { tags: 'integration' }, async () => {
     const [config] = await configs(1);
     const path = config?.path ?? '';
     for (const count of [1, 2]) {

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';

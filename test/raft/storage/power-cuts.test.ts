@@ -36,7 +36,7 @@ describe('a power failure at any moment', () => {
           }
         }
       }
-      process.stdout.write(`power cuts, seed ${seed}: ${count} at ${moments.length} changes of the disk\n`);
+      console.info(`power cuts, seed ${seed}: ${count} at ${moments.length} changes of the disk`);
     },
   );
 });

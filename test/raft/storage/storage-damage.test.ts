@@ -48,7 +48,7 @@ describe('corrupt files', () => {
         outcomes[outcome] += 1;
       }
       expect(outcomes.refused).toBeGreaterThan(outcomes.same);
-      process.stdout.write(`damaged directories, ${seed}: ${JSON.stringify(outcomes)}\n`);
+      console.info(`damaged directories, ${seed}: ${JSON.stringify(outcomes)}`);
     },
     120_000 + 2 * count,
   );

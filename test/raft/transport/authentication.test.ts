@@ -51,13 +51,13 @@ describe.each([
     return { raft: raft!, address: parseAddress(Object.values(config!.peers)[0]!) };
   }
 
-  it('believes a forged message without a secret', async () => {
+  it('believes a forged message without a secret', { tags: 'integration' }, async () => {
     const { raft, address } = await start({});
     forge(connect(address), raft, from);
     await eventually(() => raft.status().term === 1000);
   });
 
-  it('rejects it with a secret', async () => {
+  it('rejects it with a secret', { tags: 'integration' }, async () => {
     const { raft, address } = await start({ secret });
     for (const attack of attacks) {
       await new Promise((resolve) => forge(attack(address), raft, from).once('close', resolve));
@@ -67,7 +67,7 @@ describe.each([
 });
 
 describe('a secret', () => {
-  it('lets the nodes that share it work, and the others say what is wrong', async () => {
+  it('lets the nodes that share it work, and the others say what is wrong', { tags: 'integration' }, async () => {
     const { notices, onNotice, has } = noticeRecorder();
     const all = await configs(3, (index) => (index < 2 ? { secret } : { secret: `${secret}!`, onNotice }));
     const [first, second, stranger] = await started(all);
@@ -79,21 +79,25 @@ describe('a secret', () => {
     expect(stranger!.status().lastIndex).toBe(0);
   });
 
-  it.skipIf(!needsOpenssl())("is not replaced by a certificate at a member's address", async () => {
-    const { onNotice, has } = noticeRecorder();
-    const [config] = await configs(2, () => ({ secret, onNotice }));
-    const { certificate: cert, key } = makeAuthority().member('n2');
-    const overheard: unknown[] = [];
-    const impostor = createServer({ cert, key }, (socket) => {
-      socket.on('error', () => {}).on('data', (chunk) => overheard.push(chunk));
-    });
-    onTestFinished(() => void impostor.close());
-    await once(impostor.listen(parseAddress(Object.values(config!.peers)[1]!)), 'listening');
+  it.skipIf(!needsOpenssl())(
+    "is not replaced by a certificate at a member's address",
+    { tags: 'integration' },
+    async () => {
+      const { onNotice, has } = noticeRecorder();
+      const [config] = await configs(2, () => ({ secret, onNotice }));
+      const { certificate: cert, key } = makeAuthority().member('n2');
+      const overheard: unknown[] = [];
+      const impostor = createServer({ cert, key }, (socket) => {
+        socket.on('error', () => {}).on('data', (chunk) => overheard.push(chunk));
+      });
+      onTestFinished(() => void impostor.close());
+      await once(impostor.listen(parseAddress(Object.values(config!.peers)[1]!)), 'listening');
 
-    await started([config!]);
-    await eventually(() => has('untrusted') || overheard.length > 0);
-    expect(overheard).toEqual([]);
-  });
+      await started([config!]);
+      await eventually(() => has('untrusted') || overheard.length > 0);
+      expect(overheard).toEqual([]);
+    },
+  );
 
   it.each([
     [{ secret: undefined }, 'secret is undefined'],
@@ -111,10 +115,14 @@ it.each([
   ['0.0.0.0', {}, true],
   ['0.0.0.0', { secret }, false],
   ['127.0.0.1', {}, false],
-])('a node on %s with %j gives the notice `unauthenticated`: %s', async (host, more, expected) => {
-  const { onNotice, has } = noticeRecorder();
-  const [config] = await configs(1, () => ({ ...more, onNotice }));
-  const { port } = parseAddress(Object.values(config!.peers)[0]!);
-  await started([{ ...config!, listen: `${host}:${port}` }]);
-  expect(has('unauthenticated')).toBe(expected);
-});
+])(
+  'a node on %s with %j gives the notice `unauthenticated`: %s',
+  { tags: 'integration' },
+  async (host, more, expected) => {
+    const { onNotice, has } = noticeRecorder();
+    const [config] = await configs(1, () => ({ ...more, onNotice }));
+    const { port } = parseAddress(Object.values(config!.peers)[0]!);
+    await started([{ ...config!, listen: `${host}:${port}` }]);
+    expect(has('unauthenticated')).toBe(expected);
+  },
+);

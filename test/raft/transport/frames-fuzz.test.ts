@@ -56,7 +56,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 afterAll(() => {
   if (testScale > 1) {
-    process.stdout.write(`${tallies.join('\n')}\n`);
+    console.info(`${tallies.join('\n')}`);
   }
 });
 

@@ -169,7 +169,9 @@ const previousVersionDirectory = {
 const nextBoot =
   'UkFGVEJPT1QCAAAAd3omQAKOWzQCAAAAbjEEAAAAcmFmdAIAAAAAAAAAAgAAAAIAAABuMQ8AAAAxMjcuMC4wLjE6MjMxNzEAAgAAAG4yDwAAADEyNy4wLjAuMToyMzE3MgBIY/0Np9EbAAEAAAACAAAAbjI/Tt6+VDwdAA==';
 
-it('a recorded directory of format version 2 is read, and is written in the same format', async () => {
+it('a recorded directory of format version 2 is read, and is written in the same format', {
+  tags: 'integration',
+}, async () => {
   const path = newDirectory();
   for (const [name, text] of Object.entries(previousVersionDirectory)) {
     writeFileSync(join(path, name), text, 'base64');

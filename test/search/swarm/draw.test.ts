@@ -25,7 +25,7 @@ function testFaultsOfBugs(cases: typeof plantedBugs, options: TestOptions = {}):
 
 const drawn = seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed));
 
-it('always gives the same options for a seed', () => {
+it('always gives the same options for a seed', { tags: 'integration' }, () => {
   expect(seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed))).toEqual(drawn);
 });
 
@@ -103,7 +103,7 @@ it('uses small limits in most runs, but large enough for the load', () => {
   }
 });
 
-it('only chooses sizes that the given nemeses support', () => {
+it('only chooses sizes that the given nemeses support', { tags: 'integration' }, () => {
   const ring = seeds.map((seed) => drawnSpecOf({ backend: 'sim', nemeses: ['partition:shape=ring'] }, seed));
   expect(new Set(ring.map(({ nodes }) => nodes.length))).toEqual(new Set([4, 5, 7]));
 });

@@ -36,7 +36,7 @@ it.each([
 describe.skipIf(!needsPostgres())('an installed server', () => {
   const server = 'installed';
 
-  it('lets transactions overlap, deterministically and in virtual time', async () => {
+  it('lets transactions overlap, deterministically and in virtual time', { tags: 'integration' }, async () => {
     const lines = await runWithPostgres(programAt('overlaps.mjs'), { server });
     expect(lines).toEqual([
       'different rows: ["ok 0","ok 0"]',

@@ -521,7 +521,7 @@ const scenarios: Readonly<Record<string, readonly Step[]>> = {
 };
 
 describe('simulated sockets behave like real ones', () => {
-  it.each(Object.entries(scenarios))('%s', async (_, steps) => {
+  it.each(Object.entries(scenarios))('%s', { tags: 'integration' }, async (_, steps) => {
     const logs: (readonly string[])[][] = [];
     for (const connectPair of [simulated, real]) {
       const pair = await connectPair();

@@ -20,7 +20,9 @@ it.each(['open-session', 'send'])('finds no progress if %s always hangs', async 
   expect(anomalies[0]).toMatchObject({ kind: 'no-progress', details: { f } });
 });
 
-it('does not blame the system when sessions that were requested during an outage evict each other', async () => {
+it('does not blame the system when sessions that were requested during an outage evict each other', {
+  tags: 'integration',
+}, async () => {
   const { valid, summary } = await simulate({
     systemOptions: { limits: 'maxSessions=1' },
     nemeses: ['pause:target=all:every=20:for=4'],
