@@ -26,6 +26,7 @@ const limits = {
   transfers: { description: 'maximum leadership transfers per term', min: 0, max: 10 },
   crashes: { description: 'maximum number of crashes', min: 0, max: 100 },
   maxTerm: { description: 'last term in which an election may start', min: 1, max: 100 },
+  heartbeats: { description: 'maximum heartbeats per leader and term', min: 0, max: 100 },
 } as const satisfies { readonly [name in keyof RaftScope]?: { description: string; min: number; max: number } };
 
 /**

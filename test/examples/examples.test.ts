@@ -5,10 +5,10 @@ import { captured, pageAt, root } from '../support/pages.ts';
 import { dist } from './redis-nodes.ts';
 
 function run(example: string) {
-  return spawnSync(process.execPath, [join(dist, 'examples/library', example)], { encoding: 'utf8', timeout: 60_000 });
+  return spawnSync(process.execPath, [join(dist, 'examples/library', example)], { encoding: 'utf8', timeout: 420_000 });
 }
 
-it('dinner: three guests agree', () => {
+it('dinner: three guests agree', { tags: 'integration' }, () => {
   const { status, stdout, stderr } = run('dinner/main.js');
   const venues = [...stdout.matchAll(/^Guest \d: we'll have dinner at (.+)!$/gm)].map(([, venue]) => venue);
   expect(venues, stderr).toHaveLength(3);

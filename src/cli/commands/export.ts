@@ -8,6 +8,7 @@ import { parseOptions } from '../../base/options.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
 import { readRunHistory } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
+import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { formatOperation } from '../../history/writer.ts';
@@ -15,6 +16,7 @@ import { Terminal } from '../terminal.ts';
 
 interface ExportArguments {
   readonly format: 'edn' | 'jsonl';
+  readonly from: HistoryFormat | 'auto';
   readonly rename?: string;
   readonly output?: string;
 }
@@ -23,6 +25,7 @@ export function configure(command: Command): void {
   command
     .argument('<path>', 'a run folder or a history file')
     .addOption(new Option('--format <format>', 'output format').choices(['edn', 'jsonl']).makeOptionMandatory())
+    .addOption(new Option('--from <format>', 'input format').choices(['auto', ...historyFormats]).default('auto'))
     .option('--rename <list>', fileOptions.rename.description)
     .option('--output <file>', 'output file (default: standard output)')
     .action(exportHistory);
@@ -39,10 +42,10 @@ async function exportHistory(path: string, args: ExportArguments): Promise<void>
   await write(lines, output);
 }
 
-function readInput(path: string, { rename }: ExportArguments): HistoryFile {
+function readInput(path: string, { from, rename }: ExportArguments): HistoryFile {
   const values = parseOptions(fileOptions, { rename });
   if (!isFolder(path)) {
-    return readHistory(path, 'auto', readOptionsOf(values));
+    return readHistory(path, from, readOptionsOf(values));
   }
   rejectOptions(fileOptions, values, 'a history file');
   return readRunHistory(path);
