@@ -1,3 +1,5 @@
+import { join, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { builtFolder } from '../real/package-folder.ts';
 
 /**
@@ -29,20 +31,42 @@ function withPlainStacks<Value>(maxFrames: number, call: () => Value): Value {
   return value;
 }
 
-/** The locations in a stack trace, innermost first. */
+/**
+ * Matches `at name (location)` and `at location`. A path may contain parentheses too, so text that
+ * begins like a path is no name. The frame of code run by `eval` begins with the `eval` call.
+ */
+const framePattern = /^ +at (?:async )?(?:eval \(eval at )?(?:(?!\/|file:|\w:\\)[^(\n]*\()?(.+?:\d+:\d+)/gm;
+
+/** The locations in a stack trace, innermost first. They have paths, also for ES modules. */
 export function parseStack(stack: string): readonly string[] {
-  // The stack frame of code run by `eval` begins with the location of the `eval` call.
-  const frames = stack.matchAll(/^ +at (?:async )?(?:eval \(eval at )?(?:[^(\n]*\()?(?:file:\/\/)?(.+?:\d+:\d+)/gm);
-  return [...frames].map(([, location = '']) => location);
+  return [...stack.matchAll(framePattern)].map(([, location = '']) => toPath(location));
 }
+
+/** Converts a file URL to a path, and returns any other text as it is. */
+export function toPath(location: string): string {
+  try {
+    return location.startsWith('file://') ? fileURLToPath(location) : location;
+  } catch {
+    // Programs can print anything, including malformed URLs.
+    return location;
+  }
+}
+
+/** Whether a line of a stack trace is a frame of the harness. */
+export function isHarnessFrame(line: string): boolean {
+  return parseStack(line).some((location) => location.startsWith(harnessPrefix));
+}
+
+const harnessPrefix = join(builtFolder, sep);
+const examplesPrefix = join(builtFolder, 'examples', sep);
 
 /**
  * Whether a stack frame's location is in user code, rather than in Node.js, the harness or the
  * TypeScript compiler.
  */
 export function isUserCode(location = 'node:'): boolean {
-  if (location.startsWith(builtFolder)) {
-    return location.startsWith(`${builtFolder}/examples/`);
+  if (location.startsWith(harnessPrefix)) {
+    return location.startsWith(examplesPrefix);
   }
-  return !/^node:|\/node_modules\/jiti\//.test(location);
+  return !/^node:|[/\\]node_modules[/\\]jiti[/\\]/.test(location);
 }

@@ -5,7 +5,7 @@
 
 import { writeSync } from 'node:fs';
 import { url as debuggerUrl } from 'node:inspector';
-import { isAbsolute } from 'node:path';
+import { isAbsolute, normalize } from 'node:path';
 import process from 'node:process';
 import { isMainThread, Worker } from 'node:worker_threads';
 import { parseDurationMs } from '../duration.ts';
@@ -177,11 +177,11 @@ function activity(): Activity {
   const frames = callStack(activity, 200);
   const userFrames = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));
   const [innermost] = userFrames;
-  const projectFrame = userFrames.find((frame) => !frame.includes('/node_modules/'));
+  const projectFrame = userFrames.find((frame) => !frame.includes(normalize('/node_modules/')));
   const caller = projectFrame === undefined || projectFrame === innermost ? '' : `, called from ${projectFrame}`;
   return {
     actor: nodeLocators.map((locate) => locate()).find((name) => name !== undefined) ?? 'a module of the test',
     location: innermost === undefined ? '' : ` at ${innermost}${caller}`,
-    isCompiling: frames.some((frame) => frame.includes('/jiti/dist/babel.')),
+    isCompiling: frames.some((frame) => frame.includes(normalize('/jiti/dist/babel.'))),
   };
 }

@@ -1,7 +1,7 @@
-import { builtFolder } from '../../base/real/package-folder.ts';
+import { isHarnessFrame } from '../../base/subprocess/call-stack.ts';
 
 /** Matches a frame of a stack that is quoted on one line, as JSON loggers print it. */
-const quotedFrame = /\\n +at [^\\"\n]*/g;
+const quotedFrame = /\\n( +at [^\\"\n]*)/g;
 
 /**
  * Removes the harness's frames from the quoted stacks in a program's output. The last lines of that
@@ -9,7 +9,5 @@ const quotedFrame = /\\n +at [^\\"\n]*/g;
  * command that called the simulation. `lastLines` drops the frames that have lines of their own.
  */
 export function withoutHarnessFrames(output: string): string {
-  // Frames of ES modules have URLs instead of paths.
-  const folders = [`${builtFolder}/`, encodeURI(`${builtFolder}/`)];
-  return output.replace(quotedFrame, (frame) => (folders.some((folder) => frame.includes(folder)) ? '' : frame));
+  return output.replace(quotedFrame, (quoted, frame: string) => (isHarnessFrame(frame) ? '' : quoted));
 }

@@ -5,10 +5,9 @@
 // and `phaseMs`) put those events in the order that Node's phases would give them.
 
 import { AsyncResource } from 'node:async_hooks';
-import { dirname } from 'node:path';
 import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
-import { parseStack } from '../../base/subprocess/call-stack.ts';
+import { isHarnessFrame, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
 import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
@@ -469,8 +468,5 @@ function formatError(error: unknown): string {
     return String(error);
   }
   const lines = (error.stack ?? error.message).split('\n');
-  const isHarnessFrame = (line: string): boolean => /^ +at /.test(line) && line.includes(harnessFolder);
   return lines.filter((line) => !isHarnessFrame(line)).join('\n');
 }
-
-const harnessFolder = dirname(dirname(import.meta.dirname));

@@ -9,7 +9,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { dirname, isAbsolute, relative, resolve } from 'node:path';
 import { getOrCreate } from '../../base/multimap.ts';
-import { isUserCode } from '../../base/subprocess/call-stack.ts';
+import { isUserCode, toPath } from '../../base/subprocess/call-stack.ts';
 import { isInPackage } from '../../system/program.ts';
 import { runAsHarness } from './current.ts';
 import type { CodePositions } from './transpile.ts';
@@ -139,7 +139,7 @@ function readSourceMap(file: string, url: string | null): Translate {
       if (!('originalLine' in entry) || entry.generatedLine !== line - 1 || !entry.originalSource) {
         return null;
       }
-      const name = entry.originalSource.replace(/^file:\/\//, '');
+      const name = toPath(entry.originalSource);
       // webpack names a file by its path in the project, as in `webpack://shop/./src/db.ts`.
       const [, inProject] = /^webpack:\/\/(?:@[^/]+\/)?[^/]*\/(?:\.\/)?(.*)$/.exec(name) ?? [];
       const source = inProject ?? resolve(folder, String(payload.sourceRoot ?? ''), name);
