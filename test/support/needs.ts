@@ -31,6 +31,11 @@ export function needsChromium(): string | false {
   );
 }
 
+/** Whether this is Linux, which alone has `feature`. Elsewhere, even CI skips the test. */
+export function needsLinux(feature: string): boolean {
+  return (process.platform === 'linux' && existsSync('/proc/self')) || skip(feature, 'run the tests on Linux');
+}
+
 /** Whether redis-cli and redis-benchmark are installed. */
 export function needsRedisTools(): boolean {
   return ['redis-cli', 'redis-benchmark'].every((tool) => needsProgram(tool, '--version'));

@@ -218,13 +218,26 @@ interface Owner {
 export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unknown' {
   const owner = parseOwner(label);
   const current = thisProcess();
-  if (owner === null || owner.boot === '') {
+  if (owner === null || owner.boot !== current.boot || owner.pidNamespace !== current.pidNamespace) {
     return 'unknown';
   }
-  if (owner.boot !== current.boot || owner.pidNamespace !== current.pidNamespace) {
+  if (owner.boot !== '') {
+    return readStartTicks(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
+  }
+
+  // Without /proc, as on macOS and Windows, a reused PID only delays the cluster's removal.
+  if (owner.host !== current.host) {
     return 'unknown';
   }
-  return readStartTicks(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
+  return processExists(owner.pid) ? 'alive' : 'dead';
+}
+
+function processExists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (thrown) {
+    return (thrown as NodeJS.ErrnoException).code !== 'ESRCH';
+  }
 }
 
 /** Returns a human-readable description of the owner, such as `process 4711 on build-7`. */

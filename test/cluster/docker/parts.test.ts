@@ -20,7 +20,7 @@ import {
   subnetOfAddress,
   subnetSizeFor,
 } from '../../../src/cluster/docker/network.ts';
-import { needsProgram } from '../../support/needs.ts';
+import { needsLinux, needsProgram } from '../../support/needs.ts';
 
 describe('subnets', () => {
   const subnet = (text: string) => parseSubnet(text)!;
@@ -73,28 +73,31 @@ describe('the table of cut links', () => {
   });
 });
 
-describe.skipIf(process.platform !== 'linux')('the owner in a label', () => {
+describe('the owner in a label', () => {
   const label = clusterLabels('run', 'cluster')[labelNames.owner]!;
   const other = (change: object) => JSON.stringify({ ...JSON.parse(label), ...change });
 
   it('is alive while its process runs', async () => {
     expect(ownerState(label)).toBe('alive');
     expect(describeOwner(label)).toContain(`process ${process.pid} on `);
-    expect(ownerState(other({ startedTicks: '1' }))).toBe('dead');
     const { pid } = spawnSync('true');
     expect(ownerState(other({ pid }))).toBe('dead');
+  });
+
+  it.runIf(needsLinux('/proc'))('is dead if another process has its PID', () => {
+    expect(ownerState(other({ startedTicks: '1' }))).toBe('dead');
   });
 
   it('is unknown if it is on another host', () => {
     expect(ownerState(other({ boot: 'another' }))).toBe('unknown');
     expect(ownerState(other({ pidNamespace: 'pid:[1]' }))).toBe('unknown');
-    expect(ownerState(other({ boot: '' }))).toBe('unknown');
+    expect(ownerState(other({ boot: '', host: 'another' }))).toBe('unknown');
     expect(ownerState('garbage')).toBe('unknown');
     expect(ownerState(undefined)).toBe('unknown');
   });
 });
 
-describe.skipIf(!needsProgram('tar', '--version'))('unpacking an archive', () => {
+describe.skipIf(!needsLinux('GNU tar'))('unpacking an archive', () => {
   let directory: string;
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
