@@ -9,7 +9,7 @@ const [main, tests, bug, nightly, install] = readme;
 describe('the README', () => {
   it('has only commands that are tested', () => {
     expect(readme).toHaveLength(5);
-    expect(pageAt('.ci/run').split('\n')).toContain(tests.script);
+    expect(pageAt('.ci/run').split('\n')).toContain(`.ci/as-user '${tests.script}'`);
     expect(main.script.startsWith(preparation)).toBe(true);
   });
 
