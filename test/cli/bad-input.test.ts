@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
+import { needsLinux } from '../support/needs.ts';
 import { specOf } from '../support/spec.ts';
 import { runInProcess, withDirectory } from './command-line.ts';
 
@@ -137,7 +138,7 @@ describe('problems with the host', () => {
     });
   });
 
-  it.skipIf(process.platform !== 'linux')('fails without hanging if the directory cannot be created', async () => {
+  it.skipIf(!needsLinux('/proc'))('fails without hanging if the directory cannot be created', async () => {
     const { status, stderr } = await runInProcess(['run', '--runs-dir', '/proc/x/y']);
     expect(stderr).toContain('cannot write /proc/x: ENOENT');
     expect(stderr).toContain('--runs-dir');

@@ -5,11 +5,12 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import type { Results } from '../../src/checker/verdict.ts';
+import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
+import { leftovers } from '../cluster/docker/support.ts';
 import { needsDocker } from '../support/needs.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 import { run, start, withDirectory } from './command-line.ts';
-import { leftoversOf } from './engine-leftovers.ts';
 
 const kills = scaled(1, 3);
 const seed = testSeed(1);
@@ -46,10 +47,11 @@ describe.skipIf(!(await needsDocker()))(`a controller killed with SIGKILL, ${kil
         }
         const { runId } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8')) as TestRecord;
         const deadline = Date.now() + cleanupTimeoutMs;
-        while (leftoversOf(runId).length > 0 && Date.now() < deadline) {
+        const { docker } = await connectEngine();
+        while ((await leftovers(docker, runId)).length > 0 && Date.now() < deadline) {
           await sleep(100);
         }
-        expect(leftoversOf(runId)).toEqual([]);
+        expect(await leftovers(docker, runId)).toEqual([]);
         const { status, stdout, stderr } = await run(['check', folder, '--json']);
         const results = JSON.parse(stdout) as Results;
         // The system is correct, but a run without final reads is never valid.

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { needsProgram } from '../support/needs.ts';
+import { needsLinux, needsProgram } from '../support/needs.ts';
 
 const root = join(import.meta.dirname, '../..');
 const unitTests = 'test/cluster/perl';
@@ -29,7 +29,7 @@ it.skipIf(!needsProgram('perlcritic', '--version'))(
 );
 
 // The modules read /proc and make Linux system calls.
-describe.skipIf(process.platform !== 'linux' || !needsProgram('prove', '--version'))("the agent's Perl", () => {
+describe.skipIf(!needsLinux('/proc') || !needsProgram('prove', '--version'))("the agent's Perl", () => {
   it.each(filesIn('node-image', '.pl'))('compiles without warnings: %s', (program) => {
     expect(run('perl', '-c', program)).toEqual({ status: 0, output: `${program} syntax OK\n` });
   });

@@ -10,6 +10,7 @@ import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import { readHistory, streamHistory } from '../../src/history/read-file.ts';
 import { formatOperation, HistoryWriter } from '../../src/history/writer.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
+import { needsLinux } from '../support/needs.ts';
 import { scaled } from '../support/scale.ts';
 
 let folder: string;
@@ -100,7 +101,7 @@ describe('the file', () => {
     );
   });
 
-  test.skipIf(!existsSync('/dev/full'))('a full disk: thrown at once, later, and by close', async () => {
+  test.skipIf(!needsLinux('/dev/full'))('a full disk: thrown at once, later, and by close', async () => {
     const full = expect.objectContaining({
       name: 'ChaosError',
       code: 'ENOSPC',

@@ -11,6 +11,7 @@ import {
   resolveFile,
   writeOutput,
 } from '../../../src/base/real/folder-files.ts';
+import { needsLinux } from '../../support/needs.ts';
 
 let root: string;
 let folder: string;
@@ -99,6 +100,9 @@ describe('writing into a folder', () => {
   it('writes to a device only for a user-specified output', () => {
     expect(() => replaceFile('/dev/null', ['text'])).toThrow(isUnsafe);
     writeOutput('/dev/null', ['text']);
+  });
+
+  it.runIf(needsLinux('/dev/full'))('reports a full device', () => {
     expect(() => writeOutput('/dev/full', ['text'])).toThrow('ENOSPC');
   });
 });

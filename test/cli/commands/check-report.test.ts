@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { needsLinux } from '../../support/needs.ts';
 import { run, runInProcess, withDirectory } from '../command-line.ts';
 
 const line = (operation: object, index: number): string => JSON.stringify({ index, ...operation });
@@ -66,7 +67,7 @@ describe('check --report', () => {
     expect(stderr).toContain('report');
   });
 
-  it.skipIf(!existsSync('/dev/full'))('keeps the verdict if the report hits a full disk', async () => {
+  it.skipIf(!needsLinux('/dev/full'))('keeps the verdict if the report hits a full disk', async () => {
     const bad = await report(stale, () => '/dev/full');
     expect([bad.status, bad.stdout.slice(0, 7)]).toEqual([1, 'INVALID']);
     const good = await report(valid, () => '/dev/full');

@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { needsLinux } from '../../support/needs.ts';
 import { runInProcess, start, withDirectory } from '../command-line.ts';
 
 const check = (...args: string[]) => runInProcess(['model', 'check', ...args]);
@@ -41,7 +42,7 @@ describe('model check', () => {
     expect(stderr).toContain('diagram /nonexistent/x.svg');
   });
 
-  it('exits with 1 for a counterexample whose diagram hits a full disk', async () => {
+  it.runIf(needsLinux('/dev/full'))('exits with 1 for a counterexample whose diagram hits a full disk', async () => {
     const { status, stdout, stderr } = await check('--bug', 'forgotten-vote', '--diagram', '/dev/full');
     expect(stdout).toContain('Discovered "Election Safety" counterexample');
     expect(stderr).toContain('diagram /dev/full');

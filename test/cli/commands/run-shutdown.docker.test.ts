@@ -26,7 +26,7 @@ describe.skipIf(!(await needsDocker()))('shutdown of a Docker run', () => {
       const { status, stdout } = await running.finished;
       expect(stdout).toMatch(/^UNKNOWN.*stopped by a signal/);
       expect(status).toBe(2);
-      expect(leftoversIn(join(runs, 'latest'))).toEqual([]);
+      expect(await leftoversIn(join(runs, 'latest'))).toEqual([]);
     });
   });
 
@@ -59,7 +59,7 @@ describe.skipIf(!(await needsDocker()))('shutdown of a Docker run', () => {
       const { status, stdout } = await running.finished;
       expect(stdout).toContain('UNKNOWN  Interrupted by a forced stop.');
       expect(status).toBe(2);
-      expect(leftoversIn(join(runs, 'latest'))).toEqual([]);
+      expect(await leftoversIn(join(runs, 'latest'))).toEqual([]);
     });
   });
 
@@ -74,7 +74,7 @@ describe.skipIf(!(await needsDocker()))('shutdown of a Docker run', () => {
         expect(stderr).toContain('--runs-dir');
         expect(stderr).not.toMatch(/\n\s+at /);
         expect(status).toBe(255);
-        expect(leftoversIn(join(runs, 'latest'))).toEqual([]);
+        expect(await leftoversIn(join(runs, 'latest'))).toEqual([]);
       } finally {
         execFileSync('umount', [runs]);
       }

@@ -42,7 +42,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
         expect(results.faults).toContainEqual(expect.objectContaining({ nemesis: 'partition', effective: true }));
       }
       expect(existsSync(join(results.folder, 'report.html'))).toBe(true);
-      expect(leftoversIn(results.folder)).toEqual([]);
+      expect(await leftoversIn(results.folder)).toEqual([]);
     });
   });
 
@@ -77,7 +77,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
         expect(readFileSync(join(latest, 'nodes', node, 'stdout.log'), 'utf8')).toContain('is ready');
         expect(readFileSync(join(latest, 'nodes', node, 'trace.jsonl'), 'utf8')).toContain('"event":"receive"');
       }
-      expect(leftoversIn(results.folder)).toEqual([]);
+      expect(await leftoversIn(results.folder)).toEqual([]);
       const checked = await runInProcess(['check', latest]);
       expect(checked.status).toBe(0);
 
@@ -101,10 +101,10 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const response = await fetch(`http://${address}/status`);
       expect(await response.json()).toMatchObject({ node: 'n1' });
       const folder = join(runs, 'latest');
-      expect(leftoversIn(folder)).not.toEqual([]);
+      expect(await leftoversIn(folder)).not.toEqual([]);
       expect(stdout).toContain('remove the cluster: raft-chaos doctor clean');
       expect((await run(['doctor', 'clean'])).status).toBe(0);
-      expect(leftoversIn(folder)).toEqual([]);
+      expect(await leftoversIn(folder)).toEqual([]);
     });
   });
 
@@ -128,7 +128,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       for (const f of ['read', 'write', 'cas']) {
         expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
       }
-      expect(leftoversIn(results.folder)).toEqual([]);
+      expect(await leftoversIn(results.folder)).toEqual([]);
     });
   });
 

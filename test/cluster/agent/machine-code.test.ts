@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { processors, readSyscallNumbers } from '../../../src/cluster/agent/system-calls.ts';
 import { launcherFile } from '../../../src/cluster/docker/launcher.ts';
-import { needsProgram } from '../../support/needs.ts';
+import { needsLinux, needsProgram } from '../../support/needs.ts';
 
 const folder = 'node-image/machine-code';
 const made = mkdtempSync(join(tmpdir(), 'raft-chaos-machine-code-'));
@@ -98,16 +98,15 @@ describe.skipIf(!needsProgram('qemu-aarch64', '--version'))('the launcher for ar
 // arm64 uses the generic system call numbers of Linux.
 const headers = { 'x86-64': 'asm/unistd_64.h', arm64: 'asm-generic/unistd.h' };
 
-it.skipIf(process.arch !== 'x64' || !needsProgram('cpp', '--version')).each(processors)(
-  'has the same system call numbers as the Linux headers for %s',
-  (processor) => {
-    const numbers = [...readSyscallNumbers('node-image', processor)];
-    const input = `#include <${headers[processor]}>\n${numbers.map(([name]) => `__NR_${name}`).join(' ')}`;
-    const found = execFileSync('cpp', ['-P', '-D__ARCH_WANT_RENAMEAT'], { input, encoding: 'utf8' });
-    expect(numbers.length).toBeGreaterThan(20);
-    expect(found.trim().split('\n').at(-1)).toBe(numbers.map(([, number]) => number).join(' '));
-  },
-);
+it
+  .skipIf(process.arch !== 'x64' || !needsLinux("Linux's headers") || !needsProgram('cpp', '--version'))
+  .each(processors)('has the same system call numbers as the Linux headers for %s', (processor) => {
+  const numbers = [...readSyscallNumbers('node-image', processor)];
+  const input = `#include <${headers[processor]}>\n${numbers.map(([name]) => `__NR_${name}`).join(' ')}`;
+  const found = execFileSync('cpp', ['-P', '-D__ARCH_WANT_RENAMEAT'], { input, encoding: 'utf8' });
+  expect(numbers.length).toBeGreaterThan(20);
+  expect(found.trim().split('\n').at(-1)).toBe(numbers.map(([, number]) => number).join(' '));
+});
 
 /** Calls a clock function with a clock ID and the buffer offset for its result. */
 function call(instructions: string, clock: number, index: number): string {

@@ -1,5 +1,5 @@
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
 import type Docker from 'dockerode';
 import { connectEngine, labelNames } from '../../../src/cluster/docker/engine.ts';
 
@@ -37,18 +37,10 @@ export async function leftovers(docker: Docker, runId?: string): Promise<string[
 
 /** The processes on this machine that have the run's id in their arguments. */
 export function processesOf(runId: string): { pid: number; command: string }[] {
-  return readdirSync('/proc').flatMap((name) => {
-    if (!/^\d+$/.test(name) || Number(name) === process.pid) {
-      return [];
-    }
-    try {
-      // A zombie process has no arguments. It has exited, but its parent has not reaped it yet.
-      const command = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
-      return command.includes(runId) ? [{ pid: Number(name), command }] : [];
-    } catch {
-      return [];
-    }
-  });
+  const table = execFileSync('ps', ['-A', '-ww', '-o', 'pid=', '-o', 'args='], { encoding: 'utf8' });
+  return [...table.matchAll(/^ *(\d+) (.*)$/gm)]
+    .map(([, pid, command = '']) => ({ pid: Number(pid), command }))
+    .filter(({ pid, command }) => pid !== process.pid && command.includes(runId));
 }
 
 export async function containerOf(runId: string, node: string, role: 'node' | 'agent'): Promise<Docker.Container> {

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { loadRequest } from '../../../src/api/run.ts';
+import { shellQuote } from '../../../src/base/escape.ts';
 import { parseOptions } from '../../../src/base/options.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { commandOf, optionsOfCommand, restoreCommand } from '../../../src/controller/spec/command.ts';
@@ -44,7 +45,7 @@ it('has only what differs from the defaults', async () => {
     'raft-chaos run --backend sim --bug stale-read --latency sync=1000us..1000us --seed 1',
   );
   expect(await shortCommand({ backend: 'docker', system: etcd }, 3)).toBe(
-    `raft-chaos run --system ${etcd} --backend docker --seed 3`,
+    `raft-chaos run --system ${shellQuote(etcd)} --backend docker --seed 3`,
   );
 });
 

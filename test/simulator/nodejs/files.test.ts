@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DiskFault } from '../../../src/base/ports/conditions.ts';
+import { needsLinux } from '../../support/needs.ts';
 import { scaled, testSeed } from '../../support/scale.ts';
 import { createSimProgram, runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
@@ -68,7 +69,7 @@ const operation = fc.oneof(
   ),
 ) as fc.Arbitrary<FileOperation>;
 
-it('matches a real disk on random file operations', async () => {
+it.runIf(needsLinux("Linux's error codes"))('matches a real disk on random file operations', async () => {
   const seed = testSeed();
   const numRuns = scaled(60);
   const cases = fc.sample(fc.array(operation, { minLength: 5, maxLength: 25 }), { seed, numRuns });
@@ -80,7 +81,7 @@ it('matches a real disk on random file operations', async () => {
         console.log(JSON.stringify(await run(require('fs'), '/data/' + number, operations)));
       }
     })();`;
-  const base = mkdtempSync(join(tmpdir(), 'real-files-'));
+  const base = mkdtempSync(join(fs.realpathSync(tmpdir()), 'real-files-'));
   try {
     await withProgramFiles({ 'main.js': main, 'cases.json': JSON.stringify(cases) }, async (folder) => {
       copyFileSync(runnerFile, join(folder, 'run.cjs'));

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -69,7 +69,7 @@ import('libs/b').then(({ b }) => console.log(new Error(String(a + b)).stack));`,
   it('is compiled again after a generator has created the folder of an alias', () => {
     const files = { 'tsconfig.json': tsconfig({ paths: { '@db': ['./generated/db'] } }), 'main.ts': "import '@db';" };
     return withProgramFiles(files, async (folder) => {
-      const compile = () => new TypeScriptCompiler().compile(join(folder, 'main.ts'));
+      const compile = () => new TypeScriptCompiler().compile(realpathSync(join(folder, 'main.ts')));
       expect(compile()).toContain('@db');
       writeFiles(folder, { 'generated/db.ts': '' });
       expect(compile()).toContain('./generated/db.ts');
@@ -97,7 +97,7 @@ import('libs/b').then(({ b }) => console.log(new Error(String(a + b)).stack));`,
       'main.ts': "import { Limit } from './limit';\nconsole.log(Limit.Max); // remark",
     };
     return withProgramFiles(files, async (folder) => {
-      const compile = () => new TypeScriptCompiler().compile(join(folder, 'main.ts'));
+      const compile = () => new TypeScriptCompiler().compile(realpathSync(join(folder, 'main.ts')));
       expect(compile()).toMatch(/111.*remark/);
       writeFiles(folder, { 'limit.ts': 'export const enum Limit { Max = 222 }' });
       expect(compile()).toMatch(/222.*remark/);

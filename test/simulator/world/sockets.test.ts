@@ -7,6 +7,7 @@ import type { Address } from '../../../src/base/ports/network.ts';
 import type { Socket, SocketEvents } from '../../../src/base/ports/sockets.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type MemoryWorldOptions, memoryWorld } from '../../../src/simulator/world/world.ts';
+import { needsLinux } from '../../support/needs.ts';
 import { scaled, testSeed } from '../../support/scale.ts';
 
 // A failing run prints its seed and the shrunk script. Set `RAFT_CHAOS_TEST_SEED` to reproduce it.
@@ -520,7 +521,7 @@ const scenarios: Readonly<Record<string, readonly Step[]>> = {
   ],
 };
 
-describe('simulated sockets behave like real ones', () => {
+describe.runIf(needsLinux("Linux's TCP"))('simulated sockets behave like real ones', () => {
   it.each(Object.entries(scenarios))('%s', { tags: 'integration' }, async (_, steps) => {
     const logs: (readonly string[])[][] = [];
     for (const connectPair of [simulated, real]) {
