@@ -20,7 +20,7 @@ import {
   subnetOfAddress,
   subnetSizeFor,
 } from '../../../src/cluster/docker/network.ts';
-import { needsLinux, needsProgram } from '../../support/needs.ts';
+import { needsLinux } from '../../support/needs.ts';
 
 describe('subnets', () => {
   const subnet = (text: string) => parseSubnet(text)!;
