@@ -29,6 +29,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'raft/certificates.ts': 'writes the dates of certificates, which only real networks have',
   'system/image.ts': 'imports nothing but types',
   'base/real/package-folder.ts': 'finds the folder of this package, once, when it is loaded',
+  'base/subprocess/call-stack.ts': 'converts URLs to paths, which has no other effect',
   'node/raft.ts': 'finds the files for the image of containers, once, when it is loaded',
   'base/format.ts': 'writes numbers for people, once the run is over',
   'cluster/sim/collect.ts': 'writes the logs when the run is over',

@@ -1,3 +1,4 @@
+import { existsSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { programFolder } from '../../system/program.ts';
@@ -45,7 +46,8 @@ export class Program {
     const { addOns = [], optionalCommands = [] } = options.allowed ?? {};
     const folder = programFolder(file);
     const simProcess = new SimProcess(machine, {
-      project: folder,
+      // As in Node.js, the working directory and the paths of modules have no symbolic links.
+      project: existsSync(folder) ? realpathSync(folder) : folder,
       start,
       exitsWhenIdle: options.exitsWhenIdle ?? false,
       isProgram: options.environment !== null,

@@ -65,7 +65,7 @@ export interface ProgramMachine
 }
 
 interface SimProcessOptions {
-  /** The program's package folder. */
+  /** The real path of the program's package folder. */
   readonly project: string;
   /** How many times the node has been started, including this time. */
   readonly start: number;

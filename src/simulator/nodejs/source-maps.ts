@@ -5,7 +5,7 @@
 // The first undoes transpile.ts. The second follows the file's source map, which comes from the
 // user's build or from typescript-compiler.ts.
 
-import { readFileSync, realpathSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { dirname, isAbsolute, relative, resolve } from 'node:path';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -70,10 +70,7 @@ export function sourceLocation(location: string, project: string): string | null
     return null;
   }
 
-  // Node resolves the symbolic links in the paths of imported files, but the path of the program is
-  // as the user gave it.
-  const root = source.file.startsWith(project) ? project : realpathSync(project);
-  const path = isAbsolute(source.file) ? relative(root, source.file) : source.file;
+  const path = isAbsolute(source.file) ? relative(project, source.file) : source.file;
   return `${path}:${source.line}:${source.column}`;
 }
 
