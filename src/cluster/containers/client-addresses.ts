@@ -67,13 +67,17 @@ async function forwardedAddresses(
   const clientPortAddresses = new Map(
     await Promise.all(nodes.map(async ({ node }) => [node, await forwarder(node).listenFor(portOf(node))] as const)),
   );
+  const ping = (node: string) =>
+    succeeds(withLoadScaledTimeout(pingTimeoutMs, forwarder(node).ping(), () => new Error('timed out')));
+  // A relay can take longer to start than a request may, so none is left to the first request. If a
+  // node has exited, its relay may fail to start, and the check of its readiness says why.
+  await Promise.all(nodes.map(({ node }) => ping(node)));
 
   return {
     kind: 'loopback',
     addressOf: (node) => forNode(clientPortAddresses, node),
     reachableAddress: (node, port) => forwarder(node).listenFor(port),
-    isReachable: (node) =>
-      succeeds(withLoadScaledTimeout(pingTimeoutMs, forwarder(node).ping(), () => new Error('timed out'))),
+    isReachable: ping,
     close: () => {
       for (const portForwarder of forwarders.values()) {
         portForwarder.close();

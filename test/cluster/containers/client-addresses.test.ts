@@ -58,6 +58,10 @@ describe('forwarded ports', () => {
     return text(socket);
   };
 
+  it('start their relay before the first connection', () => {
+    expect(relays).toHaveLength(1);
+  });
+
   it('forward data and half-closes for many concurrent connections', async () => {
     const long = 'x'.repeat(300_000);
     expect(await log(long)).toBe(`heard ${long}`);
