@@ -4,6 +4,7 @@
 import { join } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
 import type { Fields } from '../base/value-checks.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import {
@@ -33,6 +34,8 @@ export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | '
    * harness failed during the run.
    */
   readonly compare?: (run: StoredRun) => ChaosError | null;
+  /** Called if the run fails before its history begins. Returns a spec to run instead, or null. */
+  readonly replan?: (error: ChaosError) => RunSpec | null;
 }
 
 export interface ReportedRun {
@@ -62,7 +65,12 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
     const { run, cause } = await writeRunReport(stored, request);
     reported = { result: resultOf(run, cause), run };
   } catch (thrown) {
-    reported = { result: failedResult(asChaosError(thrown, 'run'), seed), run: null };
+    const error = asChaosError(thrown, 'run');
+    const replanned = request.replan?.(error);
+    if (replanned) {
+      return runAndReport({ ...request, options: replanned }, context);
+    }
+    reported = { result: failedResult(error, seed), run: null };
   }
 
   context.emit({ type: 'run', result: reported.result });

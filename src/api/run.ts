@@ -1,8 +1,10 @@
 // `raft-chaos run` and `runChaos`. One seed gives a single run. Several seeds give a series in
 // Docker, whose runs execute in turn and are all stored, or a swarm in the simulator (swarm.ts).
 
-import { UsageError } from '../base/errors.ts';
+import { type ChaosError, UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
+import { formatList } from '../checker/verdict.ts';
+import { type MissingFeature, missingFeatureOf } from '../cluster/features.ts';
 import { detectBackend } from '../controller/backend.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
 import { type RunRequest, randomSeed, requireBackend, resolveSpec, turnCountOf } from '../controller/spec/resolve.ts';
@@ -68,17 +70,49 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   }
 
   refuseShrinking(values, seeds, context);
+  // The later runs of a series know what the earlier ones found missing.
+  const missing: MissingFeature[] = [];
   const runSeed = async (seed: number): Promise<RunResult> => {
-    const spec = resolveSpec(request, seed);
+    const spec = resolveSpec(request, seed, missing);
     // In a series, this line would come before the verdict of the previous run. Each verdict names
     // its scenario.
     if (count === 1 && turnCount > 1 && spec.scenario !== undefined) {
       loggerOf(context)(`scenario ${describeScenario(spec.scenario)}. --seeds ${turnCount} runs all scenarios`);
     }
-    const run = { options: spec, ...definitionsOf(request), runsDirectory, keepCluster, ...caller };
+    const replan = (error: ChaosError) => planWithout(error, { request, seed, missing }, context);
+    const run = { options: spec, replan, ...definitionsOf(request), runsDirectory, keepCluster, ...caller };
     return (await runAndReport(run, context)).result;
   };
   return count === 1 ? runSeed(seeds.firstSeed) : runSeries(runSeed, seeds, context);
+}
+
+/**
+ * If a cluster did not start for lack of a feature that only default faults need, adds it to
+ * `missing` and returns the run without them. Otherwise returns null, and the error stands.
+ */
+function planWithout(
+  error: ChaosError,
+  { request, seed, missing }: { request: RunRequest; seed: number; missing: MissingFeature[] },
+  context: Context,
+): RunSpec | null {
+  const found = missingFeatureOf(error);
+  if (found === null || missing.some(({ feature }) => feature === found.feature) || context.interrupt.requested) {
+    return null;
+  }
+  const spec = resolveSpec(request, seed, [...missing, found]);
+  const leftOut = spec.unavailableFaults?.find(({ feature }) => feature === found.feature);
+  if (leftOut === undefined) {
+    return null;
+  }
+
+  missing.push(found);
+  const log = loggerOf(context);
+  log(`starting again without ${formatList(leftOut.faults)}: ${found.reason}`);
+  if (error.remedy !== undefined) {
+    // A remedy of several lines has commands, which a progress message would wrap.
+    log(`  ${error.remedy.includes('\n') ? 'For instructions, name such a fault with --nemesis.' : error.remedy}`);
+  }
+  return spec;
 }
 
 function isSwarm(backend: Backend, count: number): boolean {

@@ -274,6 +274,8 @@ export interface Results {
    * The situations that the run did not reach, such as a snapshot, each with the way to reach it.
    */
   readonly notTried?: readonly string[] | undefined;
+  /** The default faults that were not tested because the machine cannot inject them, and why. */
+  readonly unavailableFaults?: readonly { readonly faults: readonly string[]; readonly reason: string }[] | undefined;
   readonly stats: HistoryStats;
 }
 

@@ -15,7 +15,7 @@ import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatCoverage } from '../nightly/report/coverage-section.ts';
 import { formatFailedRuns, formatRate, otherSymptoms } from '../nightly/report/format.ts';
 import { bySymptom, groupBySymptoms } from '../nightly/symptoms.ts';
-import { describeNotTested } from '../report/digest.ts';
+import { describeNotTested, unavailableNames } from '../report/digest.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun, printScenario } from './print-run.ts';
 import {
@@ -73,7 +73,10 @@ function notTestedByAnyRun({ runs }: SeriesResult): Note[] {
   if (first === undefined) {
     return [];
   }
-  const notTested = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
+  // Only the runs that planned an unavailable fault list it.
+  const unavailable = runs.flatMap((run) => ('folder' in run ? unavailableNames(run) : []));
+  const common = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
+  const notTested = [...new Set([...unavailable, ...common])];
   return notTested.length === 0 ? [] : [['not tested', describeNotTested({ ...first, notTested })]];
 }
 

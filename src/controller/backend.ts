@@ -5,7 +5,9 @@ import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from '../nemesis/faults/clock.ts';
 import { deletePod } from '../nemesis/faults/delete-pod.ts';
+import { upgrade } from '../nemesis/faults/upgrade.ts';
 import { getNemesisKind } from '../nemesis/spec.ts';
+import { featuresOf } from './scenarios/unavailable-faults.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -46,7 +48,9 @@ export async function createCluster(
 
   const { nodes, seed, kubernetes } = spec;
   const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
-  const common = { log, system: systemOf(spec, definitions), systemOptions: spec.system.options };
+  const system = systemOf(spec, definitions);
+  const features = spec.nemeses.flatMap((nemesis) => featuresOf(nemesis, system, definitions.userNemeses));
+  const common = { log, system, features, systemOptions: spec.system.options };
   if (kubernetes !== undefined) {
     const { KubernetesCluster } = await import('../cluster/kubernetes/kubernetes-cluster.ts');
     const options = { ...common, target: kubernetes, podFaultsEnabled: kinds.includes(deletePod) };
@@ -58,11 +62,10 @@ export async function createCluster(
     { runId, nodes, seed },
     {
       ...common,
-      breakpointsEnabled: spec.nemeses.some(({ options }, index) =>
-        kinds[index]!.usesBreakpoints?.(options, common.system),
-      ),
+      breakpointsEnabled: spec.nemeses.some(({ options }, index) => kinds[index]!.usesBreakpoints?.(options, system)),
       diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
       clockFaultsEnabled: kinds.includes(clock),
+      upgradesNodes: kinds.includes(upgrade),
     },
   );
 }

@@ -12,6 +12,7 @@
 
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import type { Feature } from '../cluster/features.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { StepKind } from '../system/observer.ts';
@@ -199,6 +200,8 @@ export interface NemesisKind {
   readonly needsDiskFaults?: true;
   /** Whether the nemesis sets breakpoints, for which Docker also intercepts the nodes' output. */
   usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
+  /** What else it needs in containers, and a machine may lack. */
+  features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
   /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */
   readonly wipesNodes?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */

@@ -8,6 +8,7 @@ import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
 import { summarizeFindings } from '../controller/failure.ts';
+import { describeUnavailable } from '../controller/scenarios/unavailable-faults.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import { type SituationCount, situationsOf } from '../search/swarm/situations.ts';
 import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally, TurnName } from './nightly-record.ts';
@@ -121,9 +122,14 @@ function summarizeRun(
   if (result.interrupted === true && valid !== false) {
     return { ...emptyOutcome, wasInterrupted: true };
   }
+  const caveats = [
+    ...(result.unavailableFaults ?? []).map((unavailable) => `in containers, ${describeUnavailable(unavailable)}`),
+    ...(hasRestarts({ checkers }) ? [restartsWarning] : []),
+  ];
+  const warnings = caveats.length > 0 ? caveats : undefined;
   if (valid !== true && valid !== false) {
     const runs = run.folder === null ? [] : [run];
-    return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], wasOverloaded };
+    return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], warnings, wasOverloaded };
   }
 
   const { scenario, faults = [], hardCases } = result;
@@ -134,7 +140,7 @@ function summarizeRun(
     invalid: valid ? 0 : 1,
     runs: [run],
     situations: situationsOf({ valid, workload: run.workload, scenario, faults, hardCases, rareStates: [] }),
-    warnings: hasRestarts({ checkers }) ? [restartsWarning] : undefined,
+    warnings,
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: stats?.duringFaults ?? {},
     wasOverloaded,

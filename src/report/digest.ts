@@ -168,11 +168,17 @@ export function unreachedCases({ hardCases = [], faults }: Results): string[] {
   return [...new Set([...hardCases, ...expected].map(({ name }) => name))].filter((name) => !reached.has(name));
 }
 
+/** The default faults that the machine could not inject. */
+export function unavailableNames({ unavailableFaults = [] }: Results): string[] {
+  return [...new Set(unavailableFaults.flatMap(({ faults }) => faults))];
+}
+
 function untestedSituations(results: Results, missed: readonly string[]): string[] {
   // Each of `notTried` is a subject, followed by remarks and advice.
   const subjects = (results.notTried ?? []).map((line) => line.replace(/(:|,| \().*/, ''));
   const { progress, 'total-order': totalOrder } = results.checkers;
   return [
+    ...unavailableNames(results),
     ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
     ...unreachedCases(results),
     ...subjects,
@@ -185,10 +191,12 @@ function untestedSituations(results: Results, missed: readonly string[]): string
 const leaderFaults: readonly string[] = ['membership', 'transfer'];
 
 /** The kinds of faults that apply to the system, and were not injected. */
-export function untestedFaults(spec: RunSpec, { faults }: Results): readonly string[] {
+export function untestedFaults(spec: RunSpec, results: Results): readonly string[] {
+  const { faults } = results;
   const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
-  // A kind that was requested but never injected already has a warning.
-  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...faults.map(faultKindOf)]);
+  // A kind that was requested but never injected, or is unavailable, already has a warning.
+  const unavailable = unavailableNames(results).map((name) => name.split(':')[0]);
+  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...faults.map(faultKindOf), ...unavailable]);
   return nodeNemesisKinds
     .map(({ name }) => name)
     .filter((name) => name !== 'partition' || machinesOf(spec).length > 1)

@@ -192,6 +192,12 @@ sub _registers {
   return @registers;
 }
 
+# Dies unless processes can be traced. Call it in a process of its own, whose exit releases the parent.
+sub check_ptrace {
+  _ptrace(PTRACE_SEIZE, getppid) or die "ptrace: $!\n";
+  return;
+}
+
 sub _ptrace {
   my ($request, $thread, $address, $data) = @_;
   return make_syscall('ptrace', $request, $thread + 0, $address // 0, $data // 0) == 0;

@@ -6,19 +6,28 @@ use warnings;
 use Agent::Syscall qw(make_syscall open_descriptor syscall_name);
 
 use constant {
-  SECCOMP_GET_ACTION_AVAIL         => 2,
-  SECCOMP_RET_USER_NOTIF           => 0x7fc00000,
+  PR_SET_NO_NEW_PRIVS              => 38,
+  BPF_RET                          => 6,
+  SECCOMP_SET_MODE_FILTER          => 1,
+  SECCOMP_FILTER_FLAG_NEW_LISTENER => 8,
+  SECCOMP_RET_ALLOW                => 0x7fff0000,
   SECCOMP_IOCTL_NOTIF_RECV         => 0xc0502100,
   SECCOMP_IOCTL_NOTIF_SEND         => 0xc0182101,
   SECCOMP_USER_NOTIF_FLAG_CONTINUE => 1,
   SIZEOF_SECCOMP_NOTIF             => 80,
 };
 
-# Dies if the kernel lacks a feature that this module needs.
+# Dies if the kernel lacks a feature that this module or the launcher needs. Like the launcher, it installs a filter with a listener,
+# of which the kernel allows a process only one, including those that it inherits. This filter allows every call.
 sub check_kernel {
-  make_syscall('seccomp', SECCOMP_GET_ACTION_AVAIL, 0, pack 'L', SECCOMP_RET_USER_NOTIF) == 0
-    or die "seccomp user notifications: $!\n";
-  _copy_descriptor($$, 0);
+  my $filter = pack 'SCCL', BPF_RET, 0, 0, SECCOMP_RET_ALLOW;
+  make_syscall('prctl', PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+  if (make_syscall('seccomp', SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, pack 'S x6 P', 1, $filter) < 0) {
+    die "containers already have a seccomp listener, as on WSL 2 with mirrored networking\n" if $!{EBUSY};
+    die "seccomp user notifications: $!\n";
+  }
+  # Only access to another process is subject to the kernel's restrictions on ptrace.
+  _copy_descriptor(getppid, 0);
   return;
 }
 

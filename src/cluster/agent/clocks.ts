@@ -14,6 +14,7 @@ import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
 import { type AbsoluteWait, readAbsoluteWait } from './absolute-waits.ts';
+import { exec } from './command.ts';
 import type { LauncherHelper } from './helper.ts';
 import type { NodeProcesses } from './processes.ts';
 import { serialQueue } from './promises.ts';
@@ -46,7 +47,12 @@ const scansPerWaitScan = 5;
 export class NodeClocks {
   /** The requests that `AgentCalls` describes. Those that touch a process's memory take turns. */
   readonly handlers: AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> = {
-    checkClocks: async () => this.#checkWriteAccess(),
+    checkClocks: async () => {
+      this.#checkWriteAccess();
+      if (this.#launcher.isStarted) {
+        await checkPtrace();
+      }
+    },
     clocks: ({ since, change }) => this.#enqueue(() => this.#change(since, change)),
     time: () => this.#enqueue(() => this.#readTime()),
     uncorrectedWait: ({ watchMs }) => this.#findUncorrectedWait(watchMs),
@@ -207,6 +213,15 @@ export class NodeClocks {
     }
     return wait?.description ?? null;
   }
+}
+
+/** The launcher's helper needs ptrace to correct absolute timeouts. */
+async function checkPtrace(): Promise<void> {
+  await exec('perl', ['-I/app/lib', '-MAgent::Clock', '-e', 'Agent::Clock::check_ptrace()']).catch(() => {
+    throw new ChaosError('no-clock-faults', 'cannot skew clocks: the agent may not use ptrace', {
+      remedy: "Allow ptrace in the engine's seccomp profile, or run without the clock nemesis.",
+    });
+  });
 }
 
 /** Writes a patch into a process, unless it has exited. */

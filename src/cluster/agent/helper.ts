@@ -85,7 +85,8 @@ export function launcherHelper(): LauncherHelper {
       helper ??= startHelper('disk-faults.pl', [], {
         code: 'no-launcher',
         message: "cannot intercept the node's system calls",
-        remedy: 'the kernel of the Docker host needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
+        remedy:
+          'Disk, power and clock faults need a Docker host with Linux 5.6 or later, and no other seccomp listener (on WSL 2, set networkingMode=nat in .wslconfig).',
         // Without the helper, the node's calls would fail. Take down the pod instead, so that the
         // run does not blame the system under test.
         onExit: () => process.exit(1),

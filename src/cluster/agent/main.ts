@@ -13,6 +13,7 @@ import { noTraffic } from '../../base/ports/conditions.ts';
 import { NodeClocks } from './clocks.ts';
 import { diskHandlers, watchHandlers } from './disk.ts';
 import { connectToSidecar, launcherHelper } from './helper.ts';
+import { checkLinkFeatures } from './link-features.ts';
 import { outsideHostHandlers } from './outside-hosts.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
@@ -47,14 +48,15 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   ...diskHandlers(diskHelper, filter),
   ...watchHandlers(diskHelper),
   state: async () => {
-    // Wait for the packet filter to be ready. The result is unused.
-    await filter.dropped();
-    return { nodeVersion: process.version, kernel: release(), nft: await nftVersion() };
+    // Wait for the packet filter to be ready. Only some faults need it.
+    await succeeds(filter.dropped());
+    return { nodeVersion: process.version, kernel: release(), nft: await nftVersion().catch(() => 'no nft') };
   },
   links: async (faults) => {
     await filter.apply(faults);
     await linkShaper.apply(faults.degraded);
   },
+  checkLinks: ({ features }) => checkLinkFeatures(features, filter, linkShaper),
   dropped: filter.dropped,
   traffic: async () => {
     const traffic = await linkShaper.traffic();

@@ -23,11 +23,11 @@ export interface PacketFilter {
   duplicated(): Promise<Readonly<Record<string, number>>>;
 }
 
-/** Creates the packet filter. If that fails, every call rejects with the reason. */
+/** Creates the packet filter. If that fails, every call that needs it rejects with the reason. */
 export function packetFilter(): PacketFilter {
   let applied = noLinkFaults;
   const ready = exec('nft', ['-f', '-'], setupScript).catch((thrown: unknown) => {
-    throw new ChaosError('no-packet-filter', asChaosError(thrown, 'setting up the packet filter').message, {
+    throw new ChaosError('no-packet-filter', `cannot filter packets: ${asChaosError(thrown, 'nft').message}`, {
       remedy: 'the kernel of the Docker host needs nf_tables with per-element set counters (Linux 5.7 or later)',
     });
   });
@@ -38,13 +38,14 @@ export function packetFilter(): PacketFilter {
 
   return {
     apply: (desired) =>
-      whenReady(async () => {
+      queue(async () => {
         const changes = [
           ...setUpdateCommands('inbound', applied.inbound, desired.inbound),
           ...setUpdateCommands('outbound', applied.outbound, desired.outbound),
           ...duplicationCommands(applied.duplicated, desired.duplicated),
         ];
         if (changes.length > 0) {
+          await ready;
           await exec('nft', ['-f', '-'], changes.join('\n'));
         }
         applied = desired;

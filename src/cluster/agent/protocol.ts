@@ -22,6 +22,8 @@ import type { EchoStats } from '../cluster.ts';
 export interface AgentCalls {
   /** Returns the Node.js, kernel and nft versions. Replies once the packet filter is ready. */
   state: { params: object; result: AgentState };
+  /** Fails if link faults lack one of these features (`../features.ts`). Ignores the others. */
+  checkLinks: { params: { readonly features: readonly string[] }; result: null };
   /**
    * Replaces the faults on the node's links with the given ones. An address that was blocked and
    * stays blocked keeps its count of dropped packets.

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { ChaosError } from '../../base/errors.ts';
 import {
   byResetFault,
   type CombinedCondition,
@@ -32,6 +33,13 @@ const chain = 'RAFT_CHAOS';
  */
 const queueNumber = 7999;
 
+const failure = {
+  code: 'no-slow-links',
+  message: 'cannot delay packets or reset connections',
+  remedy:
+    'the kernel of the Docker host needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE), and the agent the capability NET_RAW; or run without the network nemesis',
+};
+
 export function createLinkShaper(): LinkShaper {
   const enqueue = serialQueue();
   let helper: HelperProcess | null = null;
@@ -44,10 +52,7 @@ export function createLinkShaper(): LinkShaper {
         }
 
         helper ??= await startHelper('slow-links.pl', [String(queueNumber)], {
-          code: 'no-slow-links',
-          message: 'cannot delay packets or reset connections',
-          remedy:
-            'the kernel of the Docker host needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE), and the agent the capability NET_RAW; or run without the network nemesis',
+          ...failure,
           onExit: () => {
             helper = null;
           },
@@ -56,7 +61,9 @@ export function createLinkShaper(): LinkShaper {
         // The helper must have its rules before it gets the packets.
         const rules = Object.entries(degraded).map(([address, condition]) => formatRule(address, condition));
         await helper.request(['rules', ...rules].join(' '));
-        await queueToHelper(addresses);
+        await queueToHelper(addresses).catch(({ message }: Error) => {
+          throw new ChaosError(failure.code, `${failure.message}: ${message}`, failure);
+        });
       }),
     traffic: () =>
       enqueue(async () => {

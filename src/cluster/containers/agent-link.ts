@@ -36,6 +36,7 @@ const maxStderrChars = 1000;
 /** The replies for a node that has no agent, because its container or pod is gone. */
 export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]['result'] } = {
   links: null,
+  checkLinks: null,
   traffic: {},
   echo: emptyEchoStats,
   dropped: { inbound: {}, outbound: {} },

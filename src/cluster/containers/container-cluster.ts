@@ -41,6 +41,7 @@ import {
   type StubFaults,
   servingNodes,
 } from '../cluster.ts';
+import type { Feature } from '../features.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { AgentLinkFaults } from './link-faults.ts';
 import { AgentMeter } from './machine-meter.ts';
@@ -66,6 +67,8 @@ export interface ContainerOptions {
    * `process.env`.
    */
   readonly environment?: NodeJS.ProcessEnv;
+  /** The features that the run's faults need. `start` rejects if one is missing. */
+  readonly features?: readonly Feature[];
 }
 
 /** The timeout for requests to nodes during cluster startup. */
@@ -117,9 +120,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
   constructor(
     options: ClusterOptions,
-    { system, log, systemOptions = {}, environment = process.env }: ContainerOptions,
+    { system, log, systemOptions = {}, environment = process.env, features = [] }: ContainerOptions,
   ) {
-    this.options = { ...options, system, log, systemOptions, environment };
+    this.options = { ...options, system, log, systemOptions, environment, features };
     this.#addressKind = clientAddressKindOf(environment);
     this.#plan = { id: randomUUID(), seed: options.seed, nodes: [], dependencies: [], options: systemOptions };
     this.system = system;
@@ -168,6 +171,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
     const metadata = await this.startPods();
     const { pods } = this.podSet;
+    await this.#checkLinkFeatures();
     const addresses = await this.#exposePods();
     const version = await this.#waitForSystem(pods);
     this.#linkFaults = new AgentLinkFaults(pods);
@@ -340,6 +344,13 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
       (watchdog) => watchdog.dismiss(),
       () => undefined,
     );
+  }
+
+  /** The pods of a machine share its kernel, so one of them stands for all. */
+  async #checkLinkFeatures(): Promise<void> {
+    const { features } = this.options;
+    const pods = this.podSet.pods.filter(({ node }) => this.hosts.some(([first]) => first === node));
+    await settleAll(pods.map(({ link }) => link.request('checkLinks', { features })));
   }
 
   /** Waits until the system is ready. Resolves to its version, or null if it reports none. */

@@ -5,6 +5,7 @@
 // that stands in for an outside service. The *launcher* wraps a node's program, so that a *helper*
 // process of the agent can intercept its system calls (launcher.ts).
 
+import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import { present } from '../../base/assert.ts';
@@ -287,6 +288,20 @@ export async function startAttachedAgent(
     HostConfig: { NetworkMode: `container:${attachedTo}`, PidMode: `container:${attachedTo}` },
   });
   return link;
+}
+
+/** Rejects with `no-launcher` if this machine cannot intercept system calls. */
+export async function requireInterception(
+  docker: Docker,
+  options: Omit<CommonOptions, 'containerName'>,
+): Promise<void> {
+  const containerName = resourceName(randomUUID(), 'probe');
+  const { link } = await startAgentContainer(
+    docker,
+    { ...options, containerName },
+    { HostConfig: { NetworkMode: 'none' } },
+  );
+  await link.request('disk', { impairments: [] }).finally(link.close);
 }
 
 async function startAgentContainer(

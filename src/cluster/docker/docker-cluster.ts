@@ -29,6 +29,7 @@ import { agentBreakpoints } from './faults/breakpoints.ts';
 import { AgentClockFaults } from './faults/clock-faults.ts';
 import { AgentDiskFaults } from './faults/disk-faults.ts';
 import { type PodImages, podImages } from './images/images.ts';
+import { requireNativeImage } from './launcher.ts';
 import { collectMetadata, detachedNode } from './metadata.ts';
 import { type NodeWatch, watchNodes } from './node-watch.ts';
 
@@ -45,6 +46,8 @@ export interface DockerOptions extends ContainerOptions {
    * nodes down.
    */
   readonly clockFaultsEnabled?: boolean;
+  /** Whether nodes will be upgraded, so that the newer image must allow the other faults too. */
+  readonly upgradesNodes?: boolean;
 }
 
 /**
@@ -60,6 +63,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   readonly pods = null;
   readonly maintenance: Maintenance | null;
   readonly detach: Cluster['detach'];
+  readonly #upgradesNodes: boolean;
   #connectedEngine: Engine | null = null;
   #watch: NodeWatch | null = null;
   /** The docker-compose containers used as nodes, or null if the cluster creates its own. */
@@ -68,6 +72,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   constructor(options: ClusterOptions, dockerOptions: DockerOptions) {
     super(options, dockerOptions);
     const { system, breakpointsEnabled = false, diskFaultsEnabled = false, clockFaultsEnabled = false } = dockerOptions;
+    this.#upgradesNodes = dockerOptions.upgradesNodes ?? false;
     this.disks = diskFaultsEnabled || breakpointsEnabled ? new AgentDiskFaults((node) => this.#getLink(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
     this.breakpoints = breakpointsEnabled ? agentBreakpoints((node) => this.#getLink(node)) : null;
@@ -151,21 +156,20 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const { docker } = this.#engine;
     const { image } = this.system;
     const services = isComposeProject(image) ? await findServices(docker, image.compose, this.nodes) : null;
-    if (services !== null && !this.#engine.hasFreezer) {
-      throw new ChaosError(
-        'unsupported-engine',
-        'this rootless engine has no cgroups, so it cannot pause Compose services',
-        {
-          remedy: 'Run the engine under systemd and cgroup v2, or as root.',
-        },
-      );
+    if (services !== null && !this.#engine.hasFreezer && this.options.features.includes('freezer')) {
+      throw new ChaosError('no-freezer', 'this rootless engine has no cgroups, so it cannot pause Compose services', {
+        remedy: 'Run the engine under systemd and cgroup v2, or as root.',
+      });
     }
     this.#services = services;
     this.podSet.throwIfStopped();
 
     const images = await podImages(docker, this.options);
     if (services !== null && this.disks !== null) {
-      await requireLauncher(docker, services, images.agent);
+      await requireLauncher(docker, services, images.agent, clusterLabels(this.options.runId, this.plan.id));
+    }
+    if (this.#upgradesNodes && images.upgrade !== null && (this.disks ?? this.clocks) !== null) {
+      await requireNativeImage(docker, images.upgrade.reference);
     }
 
     // The watchdog may start beside the pods, because it also notices a death during its start.

@@ -9,6 +9,7 @@ import { noLinkFaults, unshiftedClocks } from '../agent/protocol.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
 import { type ClientTarget, clientAddresses } from '../containers/client-addresses.ts';
 import { type DoctorCheck, doctorChecks } from '../containers/doctor-checks.ts';
+import type { Feature } from '../features.ts';
 import { removeCluster } from './cleanup/removal.ts';
 import { lastOutput } from './collect.ts';
 import { startAgent, startNodeContainer } from './create-pods.ts';
@@ -111,7 +112,16 @@ async function checkPod(
 
   await check('partitions (nft)', () => checkPartition(link, address));
   await check('slow links (NFQUEUE)', () => checkDelay(link, address));
-  await check('connection resets (NET_RAW)', () => checkRawSocket(link, address));
+  const tryFeatures =
+    (...features: readonly Feature[]) =>
+    () =>
+      link.request('checkLinks', { features });
+  await check(
+    'connection resets (NET_RAW)',
+    tryFeatures('packet-queue', 'raw-sockets'),
+    () => 'a raw socket was opened',
+  );
+  await check('duplicate packets (nft)', tryFeatures('duplication'), () => 'the kernel accepted the rule');
   await check('clocks (vDSO)', async () => {
     const container = await startNode('clocks', ['perl', '-MTime::HiRes=clock_nanosleep', '-e', waitAfterJumpScript()]);
     return checkClockJump(link, container).finally(() => container.remove({ force: true }));
@@ -144,7 +154,7 @@ async function checkPartition(link: AgentLink, address: string): Promise<string>
 
 async function checkFreezer({ docker, hasFreezer }: Engine, containerId: string): Promise<string> {
   if (!hasFreezer) {
-    return 'only by SIGSTOP, and Compose projects are refused; for the freezer, run this rootless engine under systemd and cgroup v2';
+    return 'only by SIGSTOP, and not of Compose services; for the freezer, run this rootless engine under systemd and cgroup v2';
   }
   const container = docker.getContainer(containerId);
   await changeState(container, 'pause');
@@ -164,14 +174,6 @@ async function checkDelay(link: AgentLink, address: string): Promise<string> {
     throw new ChaosError('no-slow-links', `expected a packet delay of ${testDelayMs} ms, but measured ${medianMs} ms`);
   }
   return `an injected packet delay of ${testDelayMs} ms was measured`;
-}
-
-/** Sets a rule that the link helper accepts only if it can open a raw socket. */
-async function checkRawSocket(link: AgentLink, address: string): Promise<string> {
-  const condition = combineConditions([{ resetRatios: { 'cut-responses': 1 } }]);
-  await link.request('links', { ...noLinkFaults, degraded: { [address]: condition } });
-  await link.request('links', noLinkFaults);
-  return 'a raw socket was opened';
 }
 
 const testJumpMs = 3_600_000;

@@ -48,7 +48,7 @@ export function needsLauncher({ disks, clocks }: InterceptedSyscalls): boolean {
 /**
  * Rewrites a container's settings so that its original entrypoint and arguments run under the
  * launcher. Also returns the launcher, keyed by its path in the container. Rejects with
- * `cannot-launch` if there is no launcher for the image's architecture or no program to run.
+ * `cannot-launch` if there is no launcher for the image's architecture.
  */
 export async function withLauncher(
   docker: Docker,
@@ -56,25 +56,35 @@ export async function withLauncher(
   command: readonly string[] | undefined,
   intercepted: InterceptedSyscalls,
 ): Promise<{ readonly create: Docker.ContainerCreateOptions; readonly files: Readonly<Record<string, Buffer>> }> {
-  const [{ Architecture, Config }, { Arch }] = await Promise.all([
-    docker.getImage(create.Image ?? '').inspect(),
-    docker.version(),
-  ]);
-  const processor = processors.find((candidate) => architectureIds[candidate].docker === Architecture);
-  // An image for another architecture runs in an emulator, whose system calls are not those of the
-  // program.
-  if (processor === undefined || Architecture !== Arch) {
-    throw cannotLaunchError(`${create.Image} is built for ${Architecture}, and the Docker engine runs on ${Arch}`);
-  }
-
+  const { processor, Config } = await requireNativeImage(docker, create.Image ?? '');
   const argv = [...entrypointOf(create, Config), ...toArgv(command ?? commandOf(create, Config))];
   if (argv.length === 0) {
-    throw cannotLaunchError(`${create.Image} has no entrypoint or command`);
+    throw new ChaosError('not-started', `${create.Image} has no entrypoint or command`, {
+      remedy: 'Set `command` in the system definition.',
+    });
   }
   return {
     create: { ...create, Entrypoint: [launcherPath], Cmd: argv },
     files: { [launcherPath]: await launcherFile(processor, intercepted) },
   };
+}
+
+/** Inspects an image. Rejects with `cannot-launch` if the launcher cannot run in it. */
+export async function requireNativeImage(docker: Docker, image: string) {
+  const [{ Architecture, Config }, { Arch }] = await Promise.all([docker.getImage(image).inspect(), docker.version()]);
+  const processor = processors.find((candidate) => architectureIds[candidate].docker === Architecture);
+  // An image for another architecture runs in an emulator, whose system calls are not those of the
+  // program.
+  if (processor === undefined || Architecture !== Arch) {
+    throw new ChaosError(
+      'cannot-launch',
+      `cannot intercept the system calls of ${image}: it is built for ${Architecture}, and the Docker engine runs on ${Arch}`,
+      {
+        remedy: "Disk, power and clock faults require an image for the engine's native architecture, x86-64 or arm64.",
+      },
+    );
+  }
+  return { processor, Config };
 }
 
 /** Runs its arguments every `$0` seconds until they fail, and passes SIGTERM on. */
@@ -111,7 +121,8 @@ const launcherExitCodes = { seccompRefused: 125, cannotExecute: 127 };
 
 /**
  * Describes an exit code of the wrapper that intercepts system calls, which prints no errors
- * itself. Returns null for other exits.
+ * itself. Returns null for other exits. Rejects with `cannot-launch` if the program is not
+ * at fault.
  */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
   const { Path, Args, State } = await container.inspect();
@@ -121,19 +132,16 @@ export async function launcherFailure(container: Docker.Container): Promise<stri
   if (State.ExitCode === launcherExitCodes.cannotExecute) {
     return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
   }
-  return State.ExitCode === launcherExitCodes.seccompRefused
-    ? "the container's seccomp profile forbids intercepting system calls"
-    : null;
+  if (State.ExitCode === launcherExitCodes.seccompRefused) {
+    throw new ChaosError('cannot-launch', "the container's seccomp profile forbids intercepting system calls", {
+      remedy: 'Disk, power and clock faults require a profile that allows the system call seccomp.',
+    });
+  }
+  return null;
 }
 
 function toArgv(args: readonly string[] | string | null | undefined): readonly string[] {
   return typeof args === 'string' ? [args] : (args ?? []);
-}
-
-function cannotLaunchError(reason: string): ChaosError {
-  return new ChaosError('cannot-launch', `cannot inject disk, power or clock faults: ${reason}`, {
-    remedy: "These nemeses require an image for the engine's native architecture, x86-64 or arm64.",
-  });
 }
 
 /** The names of each architecture in Docker and in seccomp filters. */

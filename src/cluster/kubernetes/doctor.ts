@@ -53,7 +53,10 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
   }
 
   const nodes = existing?.filter((name) => !dependenciesOf(system).has(name)) ?? ['n1'];
-  const cluster = new KubernetesCluster({ runId: 'doctor', nodes, seed: 1 }, options);
+  const cluster = new KubernetesCluster(
+    { runId: 'doctor', nodes, seed: 1 },
+    { ...options, features: ['packet-filter'] },
+  );
   await check(
     'pod security, image pull and agents',
     () => cluster.start().finally(() => cluster.stop()),

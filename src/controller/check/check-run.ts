@@ -39,6 +39,8 @@ import type { Operation } from '../../history/operation.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
+import { fallbackNames } from '../scenarios/table.ts';
+import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
@@ -81,6 +83,7 @@ export function checkRun(
     summary: results.summary + ineffectiveFaultsNote(results),
     servers: spec.system.servers && describeServers(spec.system),
     notTried: spec.script === null ? notTried(history, spec.finalRestart) : undefined,
+    unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
     errors: service.errors,
     warnings: [...service.warnings, ...collectWarnings(spec, history, results)],
   };
@@ -170,6 +173,9 @@ function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checker
   }
   if (spec.nemeses.length > 0) {
     checkers['faults'] = () => checkFaultsInjected(spec, history);
+  } else if (spec.unavailableFaults !== undefined && spec.scenario === fallbackNames.single) {
+    const reason = 'none of the default faults can be injected here; choose others with --nemesis';
+    checkers['faults'] = () => ({ valid: 'unknown', reason, anomalies: [] });
   }
   return checkers;
 }
@@ -195,6 +201,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
 
   return [
     ...twoLeaders,
+    ...(spec.unavailableFaults ?? []).map(describeUnavailable),
     ...uncheckedRules(history),
     ...restartWarnings(history),
     ...damageWarnings(history),

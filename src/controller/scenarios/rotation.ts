@@ -3,9 +3,11 @@
 
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
+import type { MissingFeature } from '../../cluster/features.ts';
 import { damagesFiles } from '../spec/validate-data-faults.ts';
 import type { Plan, Scenario, ScenarioContext, Turn } from './scenario.ts';
 import { fallbackNames, findScenario, scenarios } from './table.ts';
+import { availableFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
 
 /** The place of a seed in the rotations. */
 export interface Slot {
@@ -16,6 +18,7 @@ export interface Slot {
 
 export interface NamedPlan extends Plan {
   readonly scenario: string;
+  readonly unavailableFaults?: readonly UnavailableFaults[];
 }
 
 /** The scenarios of the seeds 1, 2 and so on, until they repeat. */
@@ -50,6 +53,26 @@ export function planTurn({ scenario, seed, round }: Slot, context: ScenarioConte
   const fallback = fallbackNames[context.mode];
   const fallbackPlan = present(findScenario(fallback)?.plan(turn), 'the fallback always has a plan');
   return { ...separateDamage(fallbackPlan, turn), scenario: fallback };
+}
+
+/** Like `planTurn`, without the faults that need a missing feature. */
+export function planAvailable(slot: Slot, context: ScenarioContext, missing: readonly MissingFeature[]): NamedPlan {
+  const { system, mode } = context;
+  const wanted = planTurn(slot, context);
+  if (unavailableFaults(wanted.nemeses, system, missing).length === 0) {
+    return wanted;
+  }
+
+  let plan = wanted;
+  if (availableFaults(wanted.nemeses, system, missing).length === 0) {
+    const scenario = present(findScenario(fallbackNames[mode]), 'the fallback is a scenario');
+    plan = wanted.substitutes ? { ...wanted, nemeses: wanted.substitutes } : planTurn({ ...slot, scenario }, context);
+  }
+  return {
+    ...plan,
+    nemeses: availableFaults(plan.nemeses, system, missing),
+    unavailableFaults: unavailableFaults([...wanted.nemeses, ...plan.nemeses], system, missing),
+  };
 }
 
 /** A system that survives damaged files, and other faults, need not survive both at once. */

@@ -65,6 +65,8 @@ type Settings = ValuesOf<
 /** The faults and load of one run. The user's own settings override the load. */
 export interface Plan extends Settings {
   readonly nemeses: readonly NemesisSpec[];
+  /** Replaces `nemeses` if the machine has none of them. If absent, the fallback takes the turn. */
+  readonly substitutes?: readonly NemesisSpec[] | undefined;
   /** Replaces the system's number of nodes. Only outside swarms. */
   readonly nodeCount?: number;
   /** The options of the transaction workloads. Only outside swarms. */

@@ -34,6 +34,7 @@ export function fullSpeed(turn: Turn): Plan {
   const { timeLimitMs = 60_000 } = turn.given;
   return {
     nemeses: [...withDependencyFaults([], turn.system, timeLimitMs), ...plainActions(turn, 1)],
+    substitutes: [],
     timeLimitMs,
     rate: 2000,
     concurrency: { count: 20 },
@@ -145,10 +146,15 @@ export function smallestCluster(turn: Turn): Plan | null {
     nemesisSpec('power', { target: 'all', call: 1, every: 'write', for: '10ms' }),
     nemesisSpec('kill', { target: 'all', every: 'write', for: '10ms' }),
   ];
-  const crash = crashes.find(({ name }) => allows(turn, name));
+  const [crash, substitute] = crashes.filter(({ name }) => allows(turn, name));
   return crash === undefined || turn.given.nodeCount !== undefined
     ? null
-    : { nemeses: [crash], nodeCount: turn.system.minNodes ?? turn.nodeCount, rate: 300 };
+    : {
+        nemeses: [crash],
+        substitutes: substitute && [substitute],
+        nodeCount: turn.system.minNodes ?? turn.nodeCount,
+        rate: 300,
+      };
 }
 
 /** Each fault is short, and the next follows as soon as its node is back. */

@@ -9,6 +9,7 @@ import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
 import { optionalFailoverMs } from '../../checker/health/errors.ts';
+import type { MissingFeature } from '../../cluster/features.ts';
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { canBeSimulated, canRunInDocker, suggestBackend } from '../../system/backends.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
@@ -22,7 +23,7 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { survivesFullRestart } from '../scenarios/allowed-faults.ts';
-import { planTurn, rotationOf, slotOf } from '../scenarios/rotation.ts';
+import { planAvailable, rotationOf, slotOf } from '../scenarios/rotation.ts';
 import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { checkSystem } from './check-system.ts';
@@ -59,8 +60,11 @@ export function randomSeed(turnCount = 1): number {
   return 1 + turnCount * Math.floor((Math.random() * 2 ** 31) / turnCount);
 }
 
-/** Fills in the defaults of omitted options. Throws a UsageError if options conflict. */
-export function resolveSpec(request: RunRequest, seed: number): RunSpec {
+/**
+ * Fills in the defaults of omitted options, except for faults that need a `missing` feature. Throws
+ * a UsageError if options conflict.
+ */
+export function resolveSpec(request: RunRequest, seed: number, missing: readonly MissingFeature[] = []): RunSpec {
   const { backend, system: loaded } = request;
   const system = loaded.definition;
   requireBackend(backend, system, runOptions, request);
@@ -74,7 +78,7 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
 
   // How it is tested: the faults and the load.
   const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
-  const plan = chosenNemeses === undefined ? planTurn(slotOf(context, seed), context) : undefined;
+  const plan = chosenNemeses === undefined ? planAvailable(slotOf(context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
@@ -102,6 +106,7 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     },
     nemeses,
     ...(plan && { scenario: plan.scenario }),
+    ...(plan?.unavailableFaults && { unavailableFaults: plan.unavailableFaults }),
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
     ...plain,
     ...clientCounts(values, nodes.length),

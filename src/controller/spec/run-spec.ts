@@ -2,9 +2,11 @@ import * as v from 'valibot';
 import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
+import { features } from '../../cluster/features.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
+import type { UnavailableFaults } from '../scenarios/unavailable-faults.ts';
 import { type Script, scriptSchema } from '../script.ts';
 import { derivedOptions, type Latencies, maxClients, maxNodes, plainOptions } from './run-options.ts';
 
@@ -21,6 +23,8 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly nemeses: readonly NemesisSpec[];
   /** The name of the scenario that chose the faults and load. Absent if the user chose them. */
   readonly scenario?: string;
+  /** The scenario's faults that the machine could not inject. They are not among `nemeses`. */
+  readonly unavailableFaults?: readonly UnavailableFaults[];
   readonly concurrency: number;
   readonly readers: number;
   /** The operation timeouts. Every other client of a node has the longer one. */
@@ -164,6 +168,9 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), count) }),
     nemeses: v.array(v.object({ name: v.string(), options: strings })),
     scenario: v.exactOptional(v.string()),
+    unavailableFaults: v.exactOptional(
+      v.array(v.object({ feature: v.picklist(features), reason: v.string(), faults: v.array(v.string()) })),
+    ),
     concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
     readers: count,
     opTimeoutMs: derivedOptions.opTimeoutMs.type.value,

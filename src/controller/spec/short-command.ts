@@ -79,9 +79,11 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
       workload: workload && { ...spec.workload, definition: workloadOf(spec, definitions) },
       userNemeses: definitions.userNemeses,
     };
-    // The command of a swarm's run spells out what its scenario chose, and so has no scenario.
-    const expected = findScenario(spec.scenario)?.mode === 'swarm' ? omit(spec, 'scenario') : spec;
-    return isDeepStrictEqual(resolveSpec(request, spec.seed), expected);
+    // The command of a swarm's run spells out what its scenario chose, and so has no scenario. So
+    // does that of a run with only some of its faults, or another machine would inject them all.
+    const { scenario, unavailableFaults, ...spelledOut } = spec;
+    const isSpelledOut = findScenario(scenario)?.mode === 'swarm' || (unavailableFaults && spec.nemeses.length > 0);
+    return isDeepStrictEqual(resolveSpec(request, spec.seed, unavailableFaults), isSpelledOut ? spelledOut : spec);
   } catch (error) {
     if (error instanceof UsageError) {
       return false;

@@ -93,6 +93,7 @@ export const resultsSchema = v.object({
   warnings: v.optional(strings),
   servers: v.optional(strings),
   notTried: v.optional(strings),
+  unavailableFaults: v.optional(v.array(v.object({ faults: strings, reason: v.string() }))),
   stats: v.object({
     operations: number,
     ...outcomeCounts.entries,

@@ -12,6 +12,7 @@ import type { Interrupt } from '../../base/interrupt.ts';
 import { redact, redactData } from '../../base/secrets/secrets.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
+import { missingFeatureOf } from '../../cluster/features.ts';
 import type { DriverErrorValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { FileSink } from '../../history/file-sink.ts';
@@ -137,7 +138,9 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   // the first error, because later ones are often consequences of it.
   // Files with secrets wait outside the run's folder, which CI uploads even if this process dies.
   const collected = mayHaveSecrets(options) ? join(tmpdir(), `raft-chaos-nodes-${runId}`) : folder;
-  const collectFailure = await collectNodeFiles(cluster, recorder, collected);
+  const collectFailure = lacksFeature(recorder, runFailure)
+    ? runFailure
+    : await collectNodeFiles(cluster, recorder, collected);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
   // The engine removes the cluster while this process reads the files.
@@ -185,6 +188,11 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
     return addLateFailure(run, asChaosError(error, 'the results'));
   }
   return teardownFailure === null ? run : addLateFailure(run, asChaosError(teardownFailure, 'removing the cluster'));
+}
+
+/** A start that only showed a feature to be missing has no files worth keeping. */
+function lacksFeature({ operations }: Recorder, failure: unknown): boolean {
+  return operations === null && failure instanceof ChaosError && missingFeatureOf(failure) !== null;
 }
 
 /** Executes the run itself. Resolves to the error that ended it, or to null if it completed. */

@@ -10,6 +10,7 @@ import type { ClockChange } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
+import { isComposeProject } from '../../system/image.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
@@ -63,6 +64,7 @@ export const clock: NemesisKind = {
       return { fault, ...chosen, changes };
     };
   },
+  features: (_, { image }) => ['clocks', isComposeProject(image) ? 'freezer' : 'launcher'],
   isInjectable: ({ clocks }) => clocks !== null,
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);

@@ -88,6 +88,7 @@ export const membership: NemesisKind = {
   },
   needsMultipleNodes: true,
   wipesNodes: true,
+  features: ({ shape }) => (shape === 'absent' ? ['packet-filter'] : []),
   missingField: ({ actions }) =>
     actions?.changeMembers || actions?.removeMember ? null : 'actions.changeMembers or actions.removeMember',
   createFault: (target, cluster) =>

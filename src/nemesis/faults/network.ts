@@ -3,6 +3,7 @@ import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
+import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
@@ -18,6 +19,12 @@ const defaultFaults = [...packetFaults, 'drop-responses'] as const;
 type FaultType = (typeof faultTypes)[number];
 
 const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((reset) => reset === fault);
+
+/** What some faults need in containers, besides the features that all need. */
+const extraFeatures: Readonly<Record<string, Feature>> = {
+  duplicate: 'duplication',
+  ...Object.fromEntries(resetFaults.map((fault) => [fault, 'raw-sockets'] as const)),
+};
 
 const minPingBytes = 64;
 const maxPingBytes = 60_000;
@@ -68,6 +75,11 @@ export const network: NemesisKind = {
     };
   },
   needsMultipleNodes: true,
+  features: ({ fault }) => [
+    'packet-filter',
+    'packet-queue',
+    ...(fault === undefined ? defaultFaults : [fault]).flatMap((type) => extraFeatures[type] ?? []),
+  ],
   isInjectable: (cluster, options) =>
     cluster.network !== null && (cluster.backend === 'sim' || options.get('fault') !== 'drop-commits'),
   createFault: (target, cluster) => {

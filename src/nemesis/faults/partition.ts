@@ -73,6 +73,7 @@ export const partition: NemesisKind = {
       },
     );
   },
+  features: () => ['packet-filter'],
   needsMultipleNodes: true,
   createFault: ({ shape: name, groups }, cluster) => {
     const shape = parseChoice(name, shapes, 'shape');

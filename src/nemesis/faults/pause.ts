@@ -36,6 +36,8 @@ export const pause: NemesisKind = {
       return { target, method, ...chosen };
     };
   },
+  // Only Compose services can lack it. Other nodes are then paused by a signal.
+  features: () => ['freezer'],
   isInjectable: ({ pauseMethods }, options) => options.get('method') !== 'signal' || pauseMethods.includes('signal'),
   createFault: (target, cluster) => {
     const method = parseChoice(target['method'], methods, 'method');

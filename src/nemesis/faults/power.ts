@@ -32,6 +32,7 @@ export const power: NemesisKind = {
     };
   },
   needsDiskFaults: true,
+  features: () => ['packet-filter'],
   isInjectable: ({ power: faults }) => faults !== null,
   createFault: ({ call, files = 'data', ...target }, cluster) =>
     createFault(

@@ -6,6 +6,7 @@ import {
   formatList,
   type Results,
 } from '../../checker/verdict.ts';
+import { describeUnavailable } from '../../controller/scenarios/unavailable-faults.ts';
 import { type RunDigest, unreachedCases, untestedFaults } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
@@ -33,11 +34,16 @@ export function checkLine(outcome: CheckOutcome, name: string, text: string): Ht
 /** Lists the run's warnings, and all that it did not test. */
 export function runLimits({ test, results }: RunData, digest: RunDigest): Content {
   const { warnings = [], notTried = [] } = results;
+  const unavailable = (results.unavailableFaults ?? []).map(describeUnavailable);
   const kinds = untestedFaults(test.options, results);
   return [
     noteList('Servers', results.servers ?? []),
-    noteList('Warnings', digest.warnings),
+    noteList(
+      'Warnings',
+      digest.warnings.filter((warning) => !unavailable.includes(warning)),
+    ),
     noteList('Not tested', [
+      ...unavailable,
       ...unreachedCases(results).map((name) => `the hard case ${name} was played, but not reached`),
       ...notTried,
       ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),

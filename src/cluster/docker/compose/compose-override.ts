@@ -10,7 +10,8 @@ import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
 import { shellQuote } from '../../../base/escape.ts';
 import { formatList } from '../../../checker/verdict.ts';
-import { labelNames } from '../engine.ts';
+import { requireInterception } from '../create-pods.ts';
+import { type Labels, labelNames } from '../engine.ts';
 import type { BaseImage } from '../images/base-image.ts';
 import { launcherPath, withLauncher } from '../launcher.ts';
 import { projectLabel, type ServiceContainer, serviceLabel } from './compose-project.ts';
@@ -37,6 +38,7 @@ export async function requireLauncher(
   docker: Docker,
   containers: readonly ServiceContainer[],
   agentImage: BaseImage,
+  runLabels: Labels,
 ): Promise<void> {
   const nonReplicas = containers.filter(({ isReplica }) => !isReplica);
   if (nonReplicas.length === 0) {
@@ -54,7 +56,11 @@ export async function requireLauncher(
     return;
   }
 
-  const { directory, command } = composeProject(present(outdated[0], 'at least one container must need a restart'));
+  // Where the launcher cannot work, the override would keep the services from starting.
+  const first = present(outdated[0], 'at least one container must need a restart');
+  await requireInterception(docker, { node: first.name, image: agentImage.reference, labels: runLabels });
+
+  const { directory, command } = composeProject(first);
   const overridePath = join(directory, overrideName);
   const launcherFile = join(directory, launcherName);
   const restart = `${command} -f ${shellQuote(overridePath)} up -d`;

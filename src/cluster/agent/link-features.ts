@@ -1,0 +1,41 @@
+// Tries the kernel features of link faults, so that a missing one shows before a run, not in it.
+
+import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { combineConditions, type LinkCondition } from '../../base/ports/conditions.ts';
+import type { PacketFilter } from './packet-filter.ts';
+import { noLinkFaults } from './protocol.ts';
+import type { LinkShaper } from './slow-links.ts';
+
+/** Reserved for documentation (RFC 5737), so the trial rules match no packet. */
+const unusedAddress = '192.0.2.1';
+
+/** Adds a rule for each of these features, and removes it again. No link fault may be active. */
+export async function checkLinkFeatures(
+  features: readonly string[],
+  filter: PacketFilter,
+  shaper: LinkShaper,
+): Promise<void> {
+  const degrade = (condition: LinkCondition) => shaper.apply({ [unusedAddress]: combineConditions([condition]) });
+
+  if (features.includes('packet-filter')) {
+    await filter.dropped();
+  }
+  if (features.includes('packet-queue')) {
+    await degrade({});
+  }
+  if (features.includes('raw-sockets')) {
+    await degrade({ resetRatios: { 'cut-responses': 1 } }).catch(() => {
+      throw new ChaosError('no-raw-sockets', 'cannot reset connections: the agent may not open a raw socket', {
+        remedy: 'Allow containers the capability NET_RAW, or run without the network nemesis.',
+      });
+    });
+  }
+  if (features.includes('duplication')) {
+    await filter.apply({ ...noLinkFaults, duplicated: { [unusedAddress]: 0.5 } }).catch((thrown: unknown) => {
+      throw new ChaosError('no-duplication', `cannot duplicate packets: ${asChaosError(thrown, 'nft').message}`, {
+        remedy: 'The kernel of the Docker host needs nft_dup_ipv4 and nft_numgen. Otherwise choose another fault=.',
+      });
+    });
+  }
+  await Promise.all([filter.apply(noLinkFaults), shaper.apply({})]);
+}

@@ -1,0 +1,77 @@
+import { describe, expect, it } from 'vitest';
+import { loadRequest } from '../../../src/api/run.ts';
+import { parseOptions } from '../../../src/base/options.ts';
+import type { Feature } from '../../../src/cluster/features.ts';
+import { checkRun } from '../../../src/controller/check/check-run.ts';
+import { optionsOfCommand, restoreCommand } from '../../../src/controller/spec/command.ts';
+import { resolveSpec } from '../../../src/controller/spec/resolve.ts';
+import { runOptions } from '../../../src/controller/spec/run-options.ts';
+import { shortCommandOf } from '../../../src/controller/spec/short-command.ts';
+import { summarizeBatch } from '../../../src/nightly/batch-record.ts';
+import { scenarioSpecs } from '../../../src/nightly/turns.ts';
+import type { SystemDefinition } from '../../../src/system/definition.ts';
+import gossip from '../../support/gossip.ts';
+import { nemesesIn, requestOf } from '../../support/spec.ts';
+
+const lacking = (feature: Feature) => [{ feature, reason: 'it is missing' }];
+
+function planWithout(feature: Feature, fields: Partial<SystemDefinition>, scenario = 'standard') {
+  const request = requestOf({
+    backend: 'docker',
+    system: { module: 'system.ts', definition: { ...gossip, ...fields } },
+  });
+  const { seed } = scenarioSpecs(request).find((spec) => spec.scenario === scenario)!;
+  return resolveSpec(request, seed, lacking(feature));
+}
+
+describe('default faults that the machine lacks', () => {
+  const links = ['network:fault=delay', 'network:fault=duplicate', 'network:fault=reset-idle'];
+  const survives = ['partition', 'kill', 'power', 'disk', 'clock', ...links];
+
+  it.each<[Feature, string[]]>([
+    ['launcher', ['power', 'disk', 'clock']],
+    ['clocks', ['clock']],
+    ['packet-filter', ['partition', 'power', ...links]],
+    ['packet-queue', links],
+    ['duplication', ['network:fault=duplicate']],
+    ['raw-sockets', ['network:fault=reset-idle']],
+  ])('are left out and named: %s', (feature, faults) => {
+    const spec = planWithout(feature, { survives });
+    expect(spec.unavailableFaults).toMatchObject([{ faults }]);
+    expect(nemesesIn(spec)).toEqual(survives.filter((fault) => !faults.includes(fault)));
+  });
+
+  it('leave actions to run without faults inside them', () => {
+    const spec = planWithout('launcher', { actions: { compact: async () => undefined } });
+    expect(nemesesIn(spec)).toContain('action:fault=none');
+    expect(spec.unavailableFaults).toMatchObject([{ faults: ['faults inside actions'] }]);
+  });
+
+  it('make way for a substitute or the standard scenario, if a scenario has no others', () => {
+    expect(planWithout('launcher', { survives, minNodes: 1 }, 'smallest-cluster')).toMatchObject({
+      scenario: 'smallest-cluster',
+      nemeses: [{ name: 'kill' }],
+    });
+    expect(planWithout('launcher', { survives: ['partition', 'power'] }, 'crashes')).toMatchObject({
+      scenario: 'standard',
+      nemeses: [{ name: 'partition' }],
+      unavailableFaults: [{ faults: ['power'] }],
+    });
+  });
+
+  it('leave a run without any fault unknown, and a nightly run says why', () => {
+    const results = checkRun(planWithout('launcher', { survives: ['power'] }), []);
+    expect(results.checkers['faults']?.valid).toBe('unknown');
+    const { warnings } = summarizeBatch(results, { name: 'test', workload: 'register' }, '.');
+    expect(warnings).toEqual([expect.stringMatching(/power.*it is missing/)]);
+  });
+
+  it('are also left out by the command that reproduces the run, on any machine', async () => {
+    const spec = resolveSpec(requestOf({ backend: 'docker' }), 1, lacking('launcher'));
+    const command = shortCommandOf(spec, {});
+    const request = await loadRequest(parseOptions(runOptions, optionsOfCommand(command)));
+    const { scenario: _scenario, unavailableFaults: _unavailable, ...expected } = spec;
+    expect(resolveSpec({ ...request, backend: 'docker' }, 1)).toEqual(expected);
+    expect(restoreCommand(spec, command)).toBe(command);
+  });
+});
