@@ -217,7 +217,10 @@ export class NodeClocks {
 
 /** The launcher's helper needs ptrace to correct absolute timeouts. */
 async function checkPtrace(): Promise<void> {
-  await exec('perl', ['-I/app/lib', '-MAgent::Clock', '-e', 'Agent::Clock::check_ptrace()']).catch(() => {
+  await exec('perl', ['-I/app/lib', '-MAgent::Clock', '-e', 'Agent::Clock::check_ptrace()']).catch((thrown: Error) => {
+    if (!thrown.message.includes('ptrace: ')) {
+      throw thrown;
+    }
     throw new ChaosError('no-clock-faults', 'cannot skew clocks: the agent may not use ptrace', {
       remedy: "Allow ptrace in the engine's seccomp profile, or run without the clock nemesis.",
     });

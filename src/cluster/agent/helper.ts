@@ -54,6 +54,10 @@ export async function startHelper(
       return value;
     }
     await closed;
+    // A helper that was killed, or could not be spawned, says nothing about the kernel's features.
+    if (child.signalCode !== null || child.pid === undefined) {
+      throw new ChaosError('helper-failed', `the helper ${program} failed: ${child.signalCode ?? stderrTail}`);
+    }
     throw new ChaosError(code, `${message}: ${stderrTail.trim() || 'the helper process exited'}`, { remedy });
   };
 

@@ -24,7 +24,10 @@ export async function checkLinkFeatures(
     await degrade({});
   }
   if (features.includes('raw-sockets')) {
-    await degrade({ resetRatios: { 'cut-responses': 1 } }).catch(() => {
+    await degrade({ resetRatios: { 'cut-responses': 1 } }).catch((thrown: Error) => {
+      if (!thrown.message.includes('NET_RAW')) {
+        throw thrown;
+      }
       throw new ChaosError('no-raw-sockets', 'cannot reset connections: the agent may not open a raw socket', {
         remedy: 'Allow containers the capability NET_RAW, or run without the network nemesis.',
       });

@@ -125,14 +125,16 @@ const launcherExitCodes = { seccompRefused: 125, cannotExecute: 127 };
  * at fault.
  */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
-  const { Path, Args, State } = await container.inspect();
+  const { Path, Args, State, HostConfig } = await container.inspect();
   if (Path !== launcherPath || State.Running) {
     return null;
   }
   if (State.ExitCode === launcherExitCodes.cannotExecute) {
     return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
   }
-  if (State.ExitCode === launcherExitCodes.seccompRefused) {
+  // The agent has tried the engine's default profile. Under that, this status is the program's own.
+  const hasOwnProfile = HostConfig.SecurityOpt?.some((option: string) => /^seccomp[=:](?!unconfined)/.test(option));
+  if (hasOwnProfile && State.ExitCode === launcherExitCodes.seccompRefused) {
     throw new ChaosError('cannot-launch', "the container's seccomp profile forbids intercepting system calls", {
       remedy: 'Disk, power and clock faults require a profile that allows the system call seccomp.',
     });

@@ -40,7 +40,7 @@ import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { fallbackNames } from '../scenarios/table.ts';
-import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
+import { describeUnavailable, injectsFaults } from '../scenarios/unavailable-faults.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
@@ -171,11 +171,11 @@ function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checker
   if (driverErrors !== null) {
     checkers['drivers'] = () => driverErrors;
   }
-  if (spec.nemeses.length > 0) {
-    checkers['faults'] = () => checkFaultsInjected(spec, history);
-  } else if (spec.unavailableFaults !== undefined && spec.scenario === fallbackNames.single) {
+  if (spec.unavailableFaults !== undefined && spec.scenario === fallbackNames.single && !injectsFaults(spec.nemeses)) {
     const reason = 'none of the default faults can be injected here; choose others with --nemesis';
     checkers['faults'] = () => ({ valid: 'unknown', reason, anomalies: [] });
+  } else if (spec.nemeses.length > 0) {
+    checkers['faults'] = () => checkFaultsInjected(spec, history);
   }
   return checkers;
 }

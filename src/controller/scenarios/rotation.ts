@@ -7,7 +7,7 @@ import type { MissingFeature } from '../../cluster/features.ts';
 import { damagesFiles } from '../spec/validate-data-faults.ts';
 import type { Plan, Scenario, ScenarioContext, Turn } from './scenario.ts';
 import { fallbackNames, findScenario, scenarios } from './table.ts';
-import { availableFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
+import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
 
 /** The place of a seed in the rotations. */
 export interface Slot {
@@ -64,9 +64,11 @@ export function planAvailable(slot: Slot, context: ScenarioContext, missing: rea
   }
 
   let plan = wanted;
-  if (availableFaults(wanted.nemeses, system, missing).length === 0) {
+  if (!injectsFaults(availableFaults(wanted.nemeses, system, missing))) {
     const scenario = present(findScenario(fallbackNames[mode]), 'the fallback is a scenario');
-    plan = wanted.substitutes ? { ...wanted, nemeses: wanted.substitutes } : planTurn({ ...slot, scenario }, context);
+    plan = wanted.substitutes
+      ? { ...wanted, nemeses: [...wanted.nemeses, ...wanted.substitutes] }
+      : planTurn({ ...slot, scenario }, context);
   }
   return {
     ...plan,

@@ -41,6 +41,11 @@ export function availableFaults(
   });
 }
 
+/** An operator's action without a fault inside it does not count. */
+export function injectsFaults(nemeses: readonly NemesisSpec[]): boolean {
+  return nemeses.some(({ name, options }) => name !== action.name || options['fault'] !== 'none');
+}
+
 /** Names what `availableFaults` leaves out. */
 export function unavailableFaults(
   nemeses: readonly NemesisSpec[],

@@ -152,6 +152,10 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   unsubscribe();
   recorder.close();
 
+  // The run would start again without the feature, and hide that this cluster is still there.
+  if (stopFailure !== null && lacksFeature(recorder, runFailure)) {
+    throw asChaosError(stopFailure, 'removing the cluster');
+  }
   const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? searchFailure ?? moveFailure ?? stopFailure;
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);

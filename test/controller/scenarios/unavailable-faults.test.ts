@@ -47,6 +47,12 @@ describe('default faults that the machine lacks', () => {
     expect(spec.unavailableFaults).toMatchObject([{ faults: ['faults inside actions'] }]);
   });
 
+  it('leave a run unknown if only actions remain', () => {
+    const spec = planWithout('launcher', { survives: ['power'], actions: { compact: async () => undefined } });
+    expect(nemesesIn(spec)).toEqual(['action:fault=none']);
+    expect(checkRun(spec, []).checkers['faults']?.reason).toContain('none of the default faults');
+  });
+
   it('make way for a substitute or the standard scenario, if a scenario has no others', () => {
     expect(planWithout('launcher', { survives, minNodes: 1 }, 'smallest-cluster')).toMatchObject({
       scenario: 'smallest-cluster',

@@ -30,9 +30,9 @@ export function describeReplicaLimit(replicas: readonly ServiceContainer[]): str
 /**
  * Resolves if all containers, except replicas, run under the current launcher. Otherwise writes the
  * override file that makes them do so into the project's directory, and rejects with
- * `needs-launcher` and the command that applies it. Restarting is left to the user, because it
- * replaces the containers. Rejects with `cannot-launch` if the launcher does not support them, or
- * the file cannot be written.
+ * `needs-launcher` or `outdated-launcher` and the command that applies it. Restarting is left to
+ * the user, because it replaces the containers. Rejects with `cannot-launch` if the launcher does
+ * not support them, and with `cannot-write` if the file cannot be written.
  */
 export async function requireLauncher(
   docker: Docker,
@@ -80,14 +80,16 @@ export async function requireLauncher(
     await writeFile(launcherFile, launcher, { mode: 0o755 });
     await writeFile(overridePath, `${lines.join('\n')}\n`);
   } catch (cause) {
-    throw new ChaosError('cannot-launch', `cannot write ${overridePath}: ${(cause as Error).message}`, {
+    throw new ChaosError('cannot-write', `cannot write ${overridePath}: ${(cause as Error).message}`, {
       remedy: 'The disk and power nemeses require this file. Run raft-chaos on the host that ran docker-compose.',
       cause,
     });
   }
 
   const names = formatList(outdated.map(({ name }) => name));
-  throw new ChaosError('needs-launcher', `disk and power faults require restarting ${names} with a new entrypoint`, {
+  // A user who applied an earlier override wants these faults, so the run must not drop them.
+  const code = outdated.some(({ labels }) => labelNames.launcher in labels) ? 'outdated-launcher' : 'needs-launcher';
+  throw new ChaosError(code, `disk and power faults require restarting ${names} with a new entrypoint`, {
     remedy: [
       'This recreates the containers, so only data in volumes is kept. Restart them, and run again:',
       restart,
