@@ -43,8 +43,22 @@ export async function programContext(program: string): Promise<BuildContext> {
     return [`${isPackage ? 'packages' : 'program'}/app/${contextPath}`, copied];
   });
   const workingDirectory = posix.join('/app', posixPath(root, folder));
-  const text = programDockerfile(workingDirectory, `/app/${posixPath(root, file)}`);
+  const hasAddOns = files.some(([path]) => path.endsWith('.node'));
+  const text = programDockerfile(workingDirectory, `/app/${posixPath(root, file)}`, hasAddOns);
   return new Map([...files, ...(await loaderFiles()), ['Dockerfile', { text }]]);
+}
+
+/** Rethrows the failure of a program's build, as a refusal if check-add-ons.ts has caused it. */
+export function rethrowProgramFailure(error: Error): never {
+  const refusals = error.message.match(/the native add-on of .*/g);
+  if (refusals === null) {
+    throw error;
+  }
+  throw new UsageError('bad-system', refusals.join('\n'), {
+    remedy:
+      "Add `image: { dockerfile: './Dockerfile' }` to the system, with a Dockerfile that runs `npm ci`. " +
+      'If only the version of Node.js differs, `npm rebuild` is enough.',
+  });
 }
 
 /**
@@ -78,6 +92,7 @@ function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFi
 }
 
 const loaderFile = 'start-program.js';
+const checkFile = 'check-add-ons.js';
 
 /**
  * The files that a container needs to run a TypeScript program. They include a compiler, because
@@ -89,11 +104,12 @@ async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[
   return [
     [`${contextPath}/package.json`, { text: '{ "type": "module" }' }],
     ...(await listFiles(join(builtFolder, 'cluster', 'docker', loaderFile), `${contextPath}/${loaderFile}`)),
+    ...(await listFiles(join(builtFolder, 'cluster', 'docker', checkFile), `${contextPath}/${checkFile}`)),
     ...(await listFiles(jiti, `${contextPath}/node_modules/jiti`)),
   ];
 }
 
-function programDockerfile(folder: string, program: string): string {
+function programDockerfile(folder: string, program: string, hasAddOns: boolean): string {
   const entrypoint = isTypeScript(program) ? ['node', `/raft-chaos/${loaderFile}`, program] : ['node', program];
   const lines = [
     'ARG BASE_IMAGE',
@@ -103,6 +119,7 @@ function programDockerfile(folder: string, program: string): string {
     'COPY packages /',
     'COPY program /',
     `WORKDIR ${folder}`,
+    ...(hasAddOns ? [`RUN node /raft-chaos/${checkFile}`] : []),
     `ENTRYPOINT ${JSON.stringify(entrypoint)}`,
   ];
   return `${lines.join('\n')}\n`;

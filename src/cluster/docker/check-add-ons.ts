@@ -1,0 +1,84 @@
+// The last step in the build of a program's image. Native add-ons are copied as they were installed,
+// maybe for another platform or version of Node.js. A program may load one only during a request,
+// and would be blamed for the crash. So this loads them first, and fails if a needed one does not.
+//
+// It runs in the program's folder, and may import nothing of raft-chaos.
+
+import { spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+
+/** Packages that fall back to JavaScript, and the harness, which the program does not load. */
+const uncheckedPackages = new Set(['bufferutil', 'utf-8-validate', 'ssh2', 'raft-chaos']);
+
+interface Manifest {
+  readonly name?: string;
+  readonly dependencies?: object;
+  readonly optionalDependencies?: object;
+}
+
+function readManifest(folder: string): Manifest {
+  const path = join(folder, 'package.json');
+  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8').trim()) : {};
+}
+
+/** Returns the folders of those packages that are installed. */
+function findPackages(folder: string, names: readonly string[]): readonly string[] {
+  const searched = createRequire(join(folder, 'package.json')).resolve.paths('any-package') ?? [];
+  return names
+    .filter((name) => !uncheckedPackages.has(name))
+    .flatMap((name) => searched.map((parent) => join(parent, name)).find(existsSync) ?? [])
+    .map((path) => realpathSync(path));
+}
+
+function findAddOns(folder: string): readonly string[] {
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    if (entry.isDirectory()) {
+      return entry.name === 'node_modules' ? [] : findAddOns(join(folder, entry.name));
+    }
+    return entry.name.endsWith('.node') ? [join(folder, entry.name)] : [];
+  });
+}
+
+/** Runs a statement in its own process, since an add-on may crash. Returns null on success. */
+function failureOf(statement: string, cwd: string): string | null {
+  const script = `try { ${statement}; process.exit(0); } catch (error) { console.error(error.message); process.exit(1); }`;
+  const options = { cwd, encoding: 'utf8', timeout: 60_000 } as const;
+  const { status, signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', script], options);
+  return status === 0 ? null : stderr.trim().replace(/\s+/g, ' ') || `exited with ${signal ?? status}`;
+}
+
+/** Packages often bring add-ons for many platforms, so one that loads is enough. */
+function addOnFailure(packages: readonly string[]): string | null {
+  let failure: string | null = null;
+  for (const file of packages.flatMap(findAddOns)) {
+    failure = failureOf(`process.dlopen({ exports: {} }, ${JSON.stringify(file)})`, '.');
+    if (failure === null) {
+      break;
+    }
+  }
+  return failure;
+}
+
+// Maps each package to one that depends on it, and grows during the loop. Development dependencies
+// are left out: most projects have a bundler or a test runner with an add-on.
+const dependents = new Map<string, string | null>([[process.cwd(), null]]);
+for (const [folder, dependent] of dependents) {
+  const { name = folder, dependencies = {}, optionalDependencies = {} } = readManifest(folder);
+  const required = Object.keys(dependencies).filter((dependency) => !(dependency in optionalDependencies));
+  for (const dependency of findPackages(folder, required)) {
+    dependents.set(dependency, folder);
+  }
+
+  // An optional add-on is either a mere speedup, as for chokidar, or the package's binary for one
+  // platform, as for sharp. Only an import of the package tells which.
+  const optionalFailure = addOnFailure(findPackages(folder, Object.keys(optionalDependencies)));
+  const isNeeded = optionalFailure && dependent && failureOf(`await import(${JSON.stringify(name)})`, dependent);
+  const failure = isNeeded ? optionalFailure : addOnFailure([folder]);
+  if (failure !== null) {
+    const target = `Node.js ${process.version} on ${process.platform}-${process.arch}`;
+    process.stdout.write(`the native add-on of ${name} does not load in ${target}: ${failure}\n`);
+    process.exitCode = 1;
+  }
+}
