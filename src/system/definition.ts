@@ -46,9 +46,9 @@ export interface SystemDefinition<Options extends string = string> {
    *
    * It runs in the folder of its `package.json`. The image has a copy of that folder with
    * `node_modules`, and of its `dependencies` in folders above, without `.git`, `runs` and the
-   * paths in `.dockerignore`. Its Node.js is version 22, or this machine's if no registry can be
-   * reached; `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed, so on
-   * macOS and Windows they need a Dockerfile.
+   * paths in `.dockerignore`. Its Node.js has this machine's major version, unless
+   * `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed. If one of the
+   * `dependencies` has none that loads there, as on macOS, the run is refused: use a Dockerfile.
    *
    * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It
    * rejects variables that Node.js reads at startup, except for `--import` and `--require` in

@@ -21,12 +21,12 @@ interface EngineVariables {
  * and the usual sockets of Docker and Podman. Throws `no-engine` if that context cannot be used.
  */
 export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): EngineVariables {
-  const { DOCKER_HOST, DOCKER_CONTEXT, DOCKER_CONFIG, XDG_RUNTIME_DIR } = environment;
+  const { DOCKER_HOST, DOCKER_CONTEXT, XDG_RUNTIME_DIR } = environment;
   if (DOCKER_HOST) {
     return { DOCKER_HOST };
   }
 
-  const configFolder = DOCKER_CONFIG || join(homedir(), '.docker');
+  const configFolder = configFolderOf(environment);
   const context = DOCKER_CONTEXT || readJson(join(configFolder, 'config.json'))['currentContext'] || 'default';
   if (context !== 'default') {
     return readContext(join(configFolder, 'contexts'), String(context));
@@ -43,6 +43,21 @@ export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): 
   // One that exists but is forbidden makes for the better error.
   const socket = sockets.find(isWritable) ?? sockets.find((path) => existsSync(path));
   return socket === undefined ? {} : { DOCKER_HOST: `unix://${socket}` };
+}
+
+/** Returns the build arguments that `docker build` adds for the `proxies` of its configuration. */
+export function dockerProxies(environment: NodeJS.ProcessEnv = process.env): Readonly<Record<string, string>> {
+  const byEngine = recordOf(readJson(join(configFolderOf(environment), 'config.json'))['proxies']);
+  const proxies = recordOf(byEngine[environment['DOCKER_HOST'] ?? ''] ?? byEngine['default']);
+  const entries = ['http', 'https', 'ftp', 'no', 'all'].flatMap((kind) => {
+    const value = proxies[`${kind}Proxy`];
+    return value ? [`${kind}_proxy`, `${kind.toUpperCase()}_PROXY`].map((name) => [name, value]) : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+function configFolderOf({ DOCKER_CONFIG }: NodeJS.ProcessEnv): string {
+  return DOCKER_CONFIG || join(homedir(), '.docker');
 }
 
 function isWritable(path: string): boolean {

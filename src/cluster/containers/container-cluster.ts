@@ -361,8 +361,14 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const readyNodes = await this.#waitForProgram(system, serving);
     const { pod, tested } = present(readyNodes[0], 'no node serves clients');
 
+    const { nodeVersion } = pod.state;
+    if (system.image === undefined && nodeVersion.split('.')[0] !== process.version.split('.')[0]) {
+      this.options.log(
+        `warning: the base image runs the program on Node.js ${nodeVersion}, but this machine has ${process.version}; check RAFT_CHAOS_BASE_IMAGE`,
+      );
+    }
     if (system.version === undefined) {
-      return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
+      return system.image === undefined ? `on Node.js ${nodeVersion}` : null;
     }
     // Inside `then`, an error that the user's function throws becomes a rejection.
     const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);

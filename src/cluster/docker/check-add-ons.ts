@@ -1,4 +1,4 @@
-// The last step in the build of a program's image. Native add-ons are copied as they were installed,
+// The last build step of a program's image. Native add-ons are copied as they were installed,
 // maybe for another platform or version of Node.js. A program may load one only during a request,
 // and would be blamed for the crash. So this loads them first, and fails if a needed one does not.
 //

@@ -118,18 +118,26 @@ interface ProgressLine {
  */
 export function followProgress(docker: Docker, progress: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
-    docker.modem.followProgress(progress, (failure, lines: readonly ProgressLine[]) => {
+    // Unlike the modem's, this method decodes BuildKit's progress. The type declarations lack it.
+    (docker as unknown as Docker['modem']).followProgress(progress, (failure, lines: readonly ProgressLine[]) => {
       const error = failure?.message ?? lines.map((line) => line.errorDetail?.message ?? line.error).find(Boolean);
       if (error === undefined) {
         return resolve();
       }
-      const output = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
+      const isBuildKit = lines.some(({ stream }) => stream?.startsWith('[sha256:'));
+      // dockerode leaves the output of BuildKit's steps in Base64.
+      const outputOf = ({ stream = '' }: ProgressLine) =>
+        isBuildKit && /^[\w+/]+=*\n$/.test(stream) ? Buffer.from(stream, 'base64').toString() : stream;
+      const output = stripVTControlCharacters(lines.map(outputOf).join(''));
       // A build stops at the step that fails, so keep only the last step's output. Keep several
       // lines of it, because in a shell pipeline the real error may be followed by output from
       // later programs.
-      const [lastStep = ''] = output.split(/^Step \d+\/\d+ : /m).slice(-1);
-      const tail = lastStep.trim().split(/\s*\n/).slice(-8).join('; ');
-      reject(new Error(tail === '' ? error : `${error} (${tail})`));
+      const [lastStep = ''] = output.split(/^(?:Step \d+\/\d+ :|\[sha256:\w+\]) /m).slice(-1);
+      const stepLines = lastStep.trim().split(/\s*\n/);
+      const tail = stepLines
+        .filter((line) => !/^( --->|Removing intermediate)/.test(line) && line !== `ERROR: ${error}`)
+        .slice(-12);
+      reject(new Error([...tail, error].join('\n').trim()));
     });
   });
 }

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DockerCluster } from '../../../src/cluster/docker/docker-cluster.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import { TestedNode } from '../../../src/system/tested-node.ts';
-import { run, writeFiles } from '../../cli/command-line.ts';
+import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';
 import { needsDocker } from '../../support/needs.ts';
 import { moduleOf, withService } from '../../support/tiny-service.ts';
 import { log, newRunId } from './support.ts';
@@ -59,7 +59,9 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
       'node_modules/other/package.json': '{}',
     });
     symlinkSync('../packages/place', join(directory, 'node_modules/place'));
-    expect(await cluster.start()).toMatchObject({ systemVersion: expect.stringMatching(/^on Node\.js v\d+/) });
+    expect(await cluster.start()).toMatchObject({
+      systemVersion: expect.stringContaining(`on Node.js ${process.version.split('.')[0]}.`),
+    });
   }, 120_000);
   afterAll(async () => {
     await cluster.stop();
@@ -95,6 +97,34 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     await other.stop();
   });
 });
+
+it.runIf(await needsDocker())('refuses the add-ons of another platform, but only those that the program needs', () =>
+  withDirectory(async (folder) => {
+    const machO = Buffer.alloc(4096, 'cffaedfe', 'hex');
+    const hasOptional = (name: string) => JSON.stringify({ name, optionalDependencies: { darwin: '*' } });
+    writeFiles(folder, {
+      'package.json': JSON.stringify({
+        dependencies: { lazy: '*', 'per-platform': '*', 'with-fallback': '*' },
+        devDependencies: { bundler: '*' },
+      }),
+      'server.js': '',
+      'node_modules/lazy/package.json': '{ "name": "lazy" }',
+      'node_modules/lazy/build/Release/lazy.node': machO,
+      'node_modules/per-platform/package.json': hasOptional('per-platform'),
+      'node_modules/per-platform/index.js': 'require(process.platform);',
+      'node_modules/with-fallback/package.json': hasOptional('with-fallback'),
+      'node_modules/with-fallback/index.js': 'try { require(process.platform); } catch {}',
+      'node_modules/darwin/index.node': machO,
+      'node_modules/bundler/index.node': machO,
+    });
+    const withAddOns = { ...system, program: join(folder, 'server.js') };
+    const refused = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, { log, system: withAddOns });
+    const error = await refused.start().catch((thrown) => thrown);
+    await refused.stop();
+    expect(error).toMatchObject({ code: 'bad-system', remedy: expect.stringContaining('dockerfile') });
+    expect(error.message.match(/(?<=add-on of )\S+/g)).toEqual(['lazy', 'per-platform']);
+  }),
+);
 
 it.runIf(await needsDocker())(
   'calls an image function once, and lets it block as a compiler does',

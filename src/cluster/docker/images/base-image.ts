@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
 import { asChaosError, ChaosError } from '../../../base/errors.ts';
-import { engineMessage, followProgress, nullIfNotFound, prepareTestcontainers } from '../engine.ts';
+import { engineMessage, followProgress, nullIfNotFound } from '../engine.ts';
+import { pullImage } from './image-client.ts';
 
 /**
  * The image that all other images are built from. It must contain Node.js. For the agent, it must
@@ -15,6 +16,8 @@ import { engineMessage, followProgress, nullIfNotFound, prepareTestcontainers } 
 export interface BaseImage {
   readonly reference: string;
   readonly id: string;
+  /** Such as `amd64` or `arm64`. */
+  readonly architecture: string;
 }
 
 /**
@@ -43,8 +46,11 @@ export async function baseImage(
   }
 
   const localReference = localBaseReference();
-  const cached = (await findImage(docker, defaultBase)) ?? (await findImage(docker, localReference));
-  if (cached !== null) {
+  // The user may have pulled the default image for another platform, where the agent cannot work.
+  const { Arch } = await docker.version();
+  const candidates = [await findImage(docker, defaultBase), await findImage(docker, localReference)];
+  const cached = candidates.find((image) => image?.architecture === Arch);
+  if (cached) {
     return cached;
   }
 
@@ -64,44 +70,43 @@ export async function baseImage(
 /**
  * Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail.
  */
-export async function ensureImage(docker: Docker, reference: string, log: (line: string) => void): Promise<BaseImage> {
+export async function ensureImage(
+  docker: Docker,
+  reference: string,
+  log: (line: string) => void,
+  platform?: string,
+): Promise<BaseImage> {
   const cached = await findImage(docker, reference);
   if (cached !== null) {
     return cached;
   }
 
   log(`pulling the image ${reference}`);
-  const pullFailure = await pull(docker, reference);
+  const pullFailure = await pull(docker, reference, platform);
   if (pullFailure === null) {
     return requireImage(docker, reference);
   }
-  const withLogin = await pullWithLogin(docker, reference);
-  if (withLogin !== null) {
-    return withLogin;
-  }
   throw new ChaosError('no-image', `image ${reference} not found locally, and pull failed: ${pullFailure}`, {
-    remedy: 'Check the image name and access to the registry, or load the image with `docker load`.',
+    remedy: /no match(ing manifest)? for/.test(pullFailure)
+      ? 'Set DOCKER_DEFAULT_PLATFORM to a platform that the image has, such as linux/amd64.'
+      : 'Check the image name and access to the registry (`docker login`), or load the image with `docker load`.',
   });
 }
 
 /** Looks up an image in the engine by name. Resolves to null if it is not there. */
 export async function findImage(docker: Docker, reference: string): Promise<BaseImage | null> {
   const image = await nullIfNotFound(docker.getImage(reference).inspect());
-  return image && { reference, id: image.Id };
+  return image && { reference, id: image.Id, architecture: image.Architecture };
 }
 
-const defaultBase = 'node:22-bookworm-slim';
 const suite = 'bookworm';
+/** A `program` was written for the user's version of Node.js, and its packages installed by it. */
+const defaultBase = `node:${Number.parseInt(process.versions.node, 10)}-${suite}-slim`;
 /**
  * The Debian packages in the base image. Node.js needs libstdc++6, and the agent needs the others.
  * The agent also needs Perl, which every Debian system has.
  */
 const packages = ['libstdc++6', 'nftables', 'iptables', 'iproute2'];
-/**
- * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a
- * firewall that drops packets would block startup forever.
- */
-const registryTimeoutMs = 20_000;
 
 function localBaseReference(): string {
   const recipe = JSON.stringify([suite, packages, process.version, process.arch]);
@@ -117,36 +122,8 @@ async function requireImage(docker: Docker, reference: string): Promise<BaseImag
 }
 
 /** Resolves to null on success, and otherwise to the reason for the failure. */
-async function pull(docker: Docker, reference: string): Promise<string | null> {
-  const controller = new AbortController();
-  const timeout = setTimeout(() => controller.abort(), registryTimeoutMs);
-  try {
-    const progress = await docker.pull(reference, { abortSignal: controller.signal });
-    clearTimeout(timeout);
-    await followProgress(docker, progress);
-    return null;
-  } catch (thrown) {
-    return controller.signal.aborted ? `no response within ${registryTimeoutMs / 1000} s` : engineMessage(thrown);
-  } finally {
-    clearTimeout(timeout);
-  }
-}
-
-/**
- * Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to
- * null on failure.
- */
-async function pullWithLogin(docker: Docker, reference: string): Promise<BaseImage | null> {
-  prepareTestcontainers();
-  const { getContainerRuntimeClient, ImageName } = await import('testcontainers');
-  try {
-    const client = await getContainerRuntimeClient();
-    await client.image.pull(ImageName.fromString(reference));
-  } catch {
-    // Ignore this error. The caller has already tried to pull without credentials, and reports the
-    // error from that attempt.
-  }
-  return findImage(docker, reference);
+function pull(docker: Docker, reference: string, platform?: string): Promise<string | null> {
+  return pullImage(docker, reference, platform).then(() => null, engineMessage);
 }
 
 /** Builds a minimal Debian image with this machine's Node.js binary. Takes about 20 seconds. */

@@ -5,23 +5,22 @@
 // Built images start from one *base* image, although the type `BaseImage` describes any image. A
 // *context* is the set of files that a build is given, including its Dockerfile.
 
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
-import { ChaosError } from '../../../base/errors.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import type { ClusterInfo } from '../../../system/cluster-info.ts';
 import type { SystemDefinition } from '../../../system/definition.ts';
 import { dependenciesOf, programOf } from '../../../system/dependencies.ts';
 import { existingNodesOf, type ImageSetup, type ImageSource, imageOf, upgradeImageOf } from '../../../system/image.ts';
-import { engineMessage, followProgress } from '../engine.ts';
 import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
-import { type BuildContext, contextArchive, contextDigest, listFiles, loadContext } from './build-context.ts';
+import { type Build, buildImage } from './build.ts';
+import { type BuildContext, contextDigest, listFiles, loadContext } from './build-context.ts';
 import { condaInstaller, goInstaller, type Installer } from './installers.ts';
-import { programContext } from './program-context.ts';
+import { programContext, rethrowProgramFailure } from './program-context.ts';
 
 /** The images for a cluster's containers. */
 export interface PodImages {
@@ -57,7 +56,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const { environment, log } = options;
   const context = await agentContext();
   const base = await baseImage(docker, environment, log);
-  const builder = new ImageBuilder(docker, base, log);
+  const builder = new ImageBuilder(docker, base, options);
 
   const { name, image } = options.system;
   const upgradeTo = upgradeImageOf(options.system, options.systemOptions ?? {});
@@ -67,7 +66,9 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
       return builder.fromSource(system.name, source);
     }
     const program = present(system.program, 'a system must have an image or a program');
-    return builder.buildIfMissing(imageName(system.name), await programContext(program));
+    return builder
+      .buildIfMissing(imageName(system.name), await programContext(program), { remedy: baseRemedy })
+      .catch(rethrowProgramFailure);
   };
 
   // The builds run side by side.
@@ -83,7 +84,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     upgradeTo === undefined || isDeepStrictEqual(upgradeTo, image)
       ? node
       : builder.fromSource(`${name}-upgrade`, upgradeTo);
-  const agent = builder.buildIfMissing('raft-chaos-agent', context);
+  const agent = builder.buildIfMissing('raft-chaos-agent', context, { remedy: baseRemedy });
 
   // Wait for all builds even if one fails, because the engine keeps running the others anyway.
   await Promise.allSettled([node, dependencies, upgrade, agent]);
@@ -110,13 +111,11 @@ function agentContext(): Promise<BuildContext> {
   });
 }
 
-interface Build {
-  /** The path of the Dockerfile in the build context. */
-  readonly dockerfile: string;
-  readonly buildArgs: Readonly<Record<string, string>>;
-}
+const baseRemedy =
+  "The base image needs Node.js, and apt-get with access to Debian's mirrors. RAFT_CHAOS_BASE_IMAGE selects another.";
+const setupRemedy = 'Check the packages and the `run` commands of `image` in the system definition.';
 
-interface BuildExtras {
+interface BuildSettings extends Pick<Build, 'dockerfile' | 'platform' | 'remedy'> {
   readonly buildArgs?: Build['buildArgs'];
   readonly createFiles?: () => ReturnType<typeof listFiles>;
 }
@@ -125,8 +124,11 @@ class ImageBuilder {
   readonly #docker: Docker;
   readonly #base: BaseImage;
   readonly #log: (line: string) => void;
+  /** The platform of the user's own images. Those of raft-chaos have the base image's. */
+  readonly #platform: string | undefined;
 
-  constructor(docker: Docker, base: BaseImage, log: (line: string) => void) {
+  constructor(docker: Docker, base: BaseImage, { log, environment }: ImageOptions) {
+    this.#platform = environment['DOCKER_DEFAULT_PLATFORM'] || undefined;
     this.#docker = docker;
     this.#base = base;
     this.#log = log;
@@ -135,36 +137,39 @@ class ImageBuilder {
   /** Pulls or builds an image. Resolves to null if the source describes containers instead. */
   async fromSource(systemName: string, image: ImageSource): Promise<BaseImage | null> {
     if (typeof image === 'string') {
-      return ensureImage(this.#docker, image, this.#log);
+      return ensureImage(this.#docker, image, this.#log, this.#platform);
     }
     const name = imageName(systemName);
     if ('conda' in image) {
-      return this.#installedImage(name, condaInstaller(image.conda), image);
+      return this.#installedImage(name, condaInstaller(image.conda, this.#base.architecture), image);
     }
     if ('go' in image) {
-      return this.#installedImage(name, goInstaller(image.go), image);
+      return this.#installedImage(name, goInstaller(image.go, this.#base.architecture), image);
     }
     if ('container' in image || 'compose' in image || 'kubernetes' in image) {
       return null;
     }
     if (!('dockerfile' in image)) {
       const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
-      return this.buildIfMissing(name, await setupContext(lines, image));
+      return this.buildIfMissing(name, await setupContext(lines, image), { remedy: setupRemedy });
     }
 
     const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
+    const remedy = 'Correct the Dockerfile, or `context` and `buildArgs` of `image` in the system definition.';
+    const isBuiltIn = dirname(dockerfile) === nodeImageFolder;
+    const settings = isBuiltIn
+      ? { buildArgs, remedy: baseRemedy }
+      : { buildArgs, remedy, dockerfile, platform: this.#platform };
     // The context is either a selection of files or the path of a folder.
     if (typeof context !== 'string') {
-      return this.buildIfMissing(name, await loadContext(dockerfile, context), { buildArgs });
+      return this.buildIfMissing(name, await loadContext(dockerfile, context), settings);
     }
     // Always ask the engine to build this image, and rely on its build cache. Hashing the build
     // context to detect changes would not work here, because only the engine knows which files
     // .dockerignore excludes.
     const reference = `${name}:latest`;
-    const source = { context, src: await readdir(context) };
     this.#log(`building the image ${reference} from ${dockerfile}`);
-    await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArgs });
-    return ensureImage(this.#docker, reference, this.#log);
+    return this.#build(reference, context, settings);
   }
 
   /**
@@ -172,12 +177,9 @@ class ImageBuilder {
    * existing image is never stale. The files from `createFiles` must follow from the other inputs.
    * They are not hashed, so an existing image is found without creating them first.
    */
-  async buildIfMissing(
-    name: string,
-    context: BuildContext,
-    { buildArgs = {}, createFiles }: BuildExtras = {},
-  ): Promise<BaseImage> {
-    const digest = await contextDigest(context, JSON.stringify([this.#base.id, buildArgs]));
+  async buildIfMissing(name: string, context: BuildContext, settings: BuildSettings): Promise<BaseImage> {
+    const { buildArgs, platform, createFiles } = settings;
+    const digest = await contextDigest(context, JSON.stringify([this.#base.id, buildArgs, platform]));
     const reference = `${name}:${digest}`;
     const existing = await findImage(this.#docker, reference);
     if (existing !== null) {
@@ -187,8 +189,7 @@ class ImageBuilder {
     const createdFiles = (await createFiles?.()) ?? [];
     const files = new Map([...createdFiles, ...context]);
     this.#log(`building the image ${reference} on ${this.#base.reference}; later runs reuse it`);
-    await this.#build(reference, contextArchive(files), { dockerfile: 'Dockerfile', buildArgs });
-    return ensureImage(this.#docker, reference, this.#log);
+    return this.#build(reference, files, settings);
   }
 
   async #installedImage(name: string, installer: Installer, setup: ImageSetup): Promise<BaseImage> {
@@ -200,32 +201,16 @@ class ImageBuilder {
     };
     try {
       const context = await setupContext([...installer.lines, 'RUN mkdir -p /data'], setup);
-      return await this.buildIfMissing(name, context, { createFiles });
+      return await this.buildIfMissing(name, context, { createFiles, remedy: setupRemedy });
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
   }
 
-  async #build(
-    reference: string,
-    source: NodeJS.ReadableStream | Docker.ImageBuildContext,
-    { dockerfile, buildArgs }: Build,
-  ): Promise<void> {
-    const settings = {
-      t: reference,
-      dockerfile,
-      buildargs: { BASE_IMAGE: this.#base.reference, ...buildArgs },
-      forcerm: true,
-    };
-    try {
-      await followProgress(this.#docker, await this.#docker.buildImage(source, settings));
-    } catch (cause) {
-      throw new ChaosError('image-build-failed', `${reference}: ${engineMessage(cause)}`, {
-        remedy:
-          'Check `image` in the system definition. If RAFT_CHAOS_BASE_IMAGE is set, that image needs Node.js and apt-get.',
-        cause,
-      });
-    }
+  async #build(reference: string, context: Build['context'], settings: BuildSettings): Promise<BaseImage> {
+    const buildArgs = { BASE_IMAGE: this.#base.reference, ...settings.buildArgs };
+    await buildImage(this.#docker, { ...settings, reference, context, buildArgs });
+    return present(await findImage(this.#docker, reference), `the engine must have ${reference} after its build`);
   }
 }
 

@@ -37,9 +37,16 @@ const go: Tool = {
 /** The install prefix in the image. This path is embedded in the installed files. */
 const condaFolder = '/opt/conda';
 
-export function condaInstaller(packages: readonly string[]): Installer {
+/** conda's names for Docker's architectures, where they differ. */
+const condaArchitectures: Readonly<Record<string, string>> = { amd64: '64', arm64: 'aarch64' };
+
+/** That of the default base image. micromamba would look at this machine, which may have none. */
+const glibcVersion = '2.36';
+
+export function condaInstaller(packages: readonly string[], architecture: string): Installer {
+  const platform = `linux-${condaArchitectures[architecture] ?? architecture}`;
   return {
-    activity: `installing ${packages.join(', ')} from conda-forge`,
+    activity: `installing ${packages.join(', ')} for ${platform} from conda-forge`,
     lines: [
       `LABEL raft-chaos.packages=${JSON.stringify(packages.join(' '))}`,
       `COPY installed ${condaFolder}`,
@@ -47,20 +54,26 @@ export function condaInstaller(packages: readonly string[]): Installer {
     ],
     install: (folder) => {
       const location = ['--prefix', join(folder, 'installed'), '--relocate-prefix', condaFolder];
-      return runTool(micromamba, ['create', '--yes', '--quiet', ...location, '--channel', 'conda-forge', ...packages]);
+      // Compiling Python's modules would run the image's Python on this machine.
+      const source = ['--channel', 'conda-forge', '--platform', platform, '--no-pyc'];
+      const env = { CONDA_OVERRIDE_GLIBC: glibcVersion, ...process.env, CONDA_SUBDIR: platform };
+      return runTool(micromamba, ['create', '--yes', '--quiet', ...location, ...source, ...packages], { env });
     },
   };
 }
 
 /** `target` is `PACKAGE@VERSION`. */
-export function goInstaller(target: string): Installer {
+export function goInstaller(target: string, architecture: string): Installer {
   return {
     activity: `compiling ${target}, which may take minutes`,
     lines: [`LABEL raft-chaos.packages=${JSON.stringify(target)}`, 'COPY installed /usr/local/bin'],
     install: async (folder) => {
       // `go install` refuses modules with `replace` directives, such as etcd. Those of a dependency
       // are ignored, so an empty module depends on the package.
-      const options = { cwd: folder, env: { ...process.env, GOOS: 'linux', CGO_ENABLED: '0', GOWORK: 'off' } };
+      const options = {
+        cwd: folder,
+        env: { ...process.env, GOOS: 'linux', GOARCH: architecture, CGO_ENABLED: '0', GOWORK: 'off' },
+      };
       await mkdir(join(folder, 'installed'));
       await runTool(go, ['mod', 'init', 'image'], options);
       await runTool(go, ['get', target], options);

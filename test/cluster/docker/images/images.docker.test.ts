@@ -38,9 +38,10 @@ async function printedBy(image: string, program: string): Promise<string> {
 /** Does what `micromamba create` does with a package that has a program and a link to it. */
 const installer = `#!/bin/sh
 while [ $# -gt 0 ]; do
-  case $1 in --prefix) folder=$2 ;; --relocate-prefix) final=$2 ;; esac
+  case $1 in --prefix) folder=$2 ;; --relocate-prefix) final=$2 ;; --platform) platform=$2 ;; esac
   package=$1; shift
 done
+case $platform in linux-*) ;; *) exit 1 ;; esac
 case $package in *missing) echo "nothing provides $package" >&2; exit 1 ;; esac
 mkdir -p "$folder/bin"
 printf '#!/bin/sh\\necho %s from %s\\n' "$package" "$final" > "$folder/bin/server"

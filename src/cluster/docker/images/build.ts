@@ -1,0 +1,136 @@
+// Runs one build, and explains its failure. A user's Dockerfile goes to `docker build` if that is
+// installed, because testcontainers gives BuildKit no credentials: without the CLI, only private
+// images that a `FROM` line names can be used. All other builds need only the engine's socket.
+
+import { execFile } from 'node:child_process';
+import { promisify, stripVTControlCharacters } from 'node:util';
+import type Docker from 'dockerode';
+import { ChaosError } from '../../../base/errors.ts';
+import { dockerProxies } from '../../../base/real/docker-address.ts';
+import { engineMessage } from '../engine.ts';
+import { type BuildContext, contextArchive, posixPath } from './build-context.ts';
+import { buildArchive, buildFolder, pullBaseImages } from './image-client.ts';
+
+export interface Build {
+  readonly reference: string;
+  /** A selection of files, or the path of a folder. */
+  readonly context: BuildContext | string;
+  /** The path of the user's Dockerfile. Absent for the Dockerfiles of raft-chaos. */
+  readonly dockerfile?: string | undefined;
+  readonly buildArgs: Readonly<Record<string, string>>;
+  readonly platform?: string | undefined;
+  /** What to do about a failure whose cause is not a well-known one. */
+  readonly remedy: string;
+}
+
+/** Rejects with `image-build-failed`. */
+export async function buildImage(docker: Docker, build: Build): Promise<void> {
+  const usesCli = build.dockerfile !== undefined && (await hasDockerCli());
+  try {
+    await (usesCli ? buildWithCli(build) : buildWithSocket(docker, build));
+  } catch (cause) {
+    const message = engineMessage(cause);
+    throw new ChaosError('image-build-failed', `cannot build ${build.dockerfile ?? build.reference}: ${message}`, {
+      remedy: remedies.find(([pattern]) => pattern.test(message))?.[1] ?? build.remedy,
+      cause,
+    });
+  }
+}
+
+const remedies: readonly (readonly [RegExp, string])[] = [
+  [
+    /requires BuildKit|buildx component is missing/,
+    "Install Docker's buildx plugin or, before Docker 23, set DOCKER_BUILDKIT=1.",
+  ],
+  [/no space left on device/i, "Free space on the engine's disk: `docker system df` shows what uses it."],
+  [
+    /no basic auth credentials|pull access denied|failed to authorize|error getting credentials|manifests.*401/,
+    'Check the name of the base image, and log in to its registry with `docker login`. Unless a plain `FROM` names the image, the `docker` command must be installed.',
+  ],
+  [
+    /exec format error|no match for platform|no matching manifest|match the specified platform/i,
+    'Check DOCKER_DEFAULT_PLATFORM and `FROM --platform`: the base image must exist for that platform, and the engine must be able to run it.',
+  ],
+  [
+    /Temporary failure resolving|Could not (resolve|connect to) |EAI_AGAIN/,
+    'The build cannot reach the network. If that needs a proxy, check `proxies` in ~/.docker/config.json.',
+  ],
+];
+
+const run = promisify(execFile);
+
+/** Podman understands BuildKit's syntax itself, and would not receive the image from buildx. */
+function hasDockerCli(): Promise<boolean> {
+  return run('docker', ['version']).then(
+    ({ stdout }) => !stdout.includes('Podman'),
+    () => false,
+  );
+}
+
+async function buildWithCli({ reference, context, dockerfile, buildArgs, platform }: Build): Promise<void> {
+  const args = [
+    ...['build', '--force-rm', `--tag=${reference}`],
+    ...(platform ? [`--platform=${platform}`] : []),
+    ...Object.entries(buildArgs).map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...(typeof context === 'string' ? [`--file=${dockerfile}`, context] : ['-']),
+  ];
+  // Other builders than the engine's own neither see its images nor add to them.
+  const env = { ...process.env, BUILDX_BUILDER: 'default', BUILDKIT_PROGRESS: 'plain' };
+  const running = run('docker', args, { env, maxBuffer: 2 ** 28 });
+
+  await new Promise((resolve, reject) => {
+    // The error's own message has the build arguments, which may be secret.
+    running.then(resolve, ({ stdout, stderr }) => reject(new Error(failedStep(`${stdout}${stderr}`))));
+    const input = running.child.stdin?.on('error', () => undefined);
+    if (input && typeof context !== 'string') {
+      const abort = (error: Error): void => {
+        running.child.kill();
+        reject(error);
+      };
+      contextArchive(context).on('error', abort).pipe(input);
+    }
+  });
+}
+
+/** Returns what `docker build` has printed for the step that failed. */
+function failedStep(output: string): string {
+  const text = stripVTControlCharacters(output).replace(/^DEPRECATED: .*\n( +.*\n)*/m, '');
+  // The classic builder stops at that step. BuildKit interleaves steps, and numbers their lines.
+  const [lastStep = ''] = text.split(/^Step \d+\/\d+ : /m).slice(-1);
+  const prefix = /^#\d+ (?=ERROR)/m.exec(text)?.[0];
+  const isRelevant = (line: string) => (prefix ? line.startsWith(prefix) : !/^(#\d+ | --->|-*\s*$)/.test(line));
+  return lastStep
+    .split(/[\r\n]/)
+    .filter(isRelevant)
+    .slice(-20)
+    .join('\n');
+}
+
+/** Chooses the builder as `docker build` does. */
+async function usesBuildKit(docker: Docker): Promise<boolean> {
+  const setting = process.env['DOCKER_BUILDKIT'];
+  return setting ? /^(1|t)/i.test(setting) : Number.parseInt((await docker.version()).Version, 10) >= 23;
+}
+
+async function buildWithSocket(docker: Docker, build: Build): Promise<void> {
+  const { reference, context, dockerfile, buildArgs, platform } = build;
+  const pathInContext = dockerfile && typeof context === 'string' ? posixPath(context, dockerfile) : 'Dockerfile';
+  if (pathInContext.startsWith('../')) {
+    throw new Error(`it is outside of the context ${context}, which needs the \`docker\` command`);
+  }
+
+  const options = {
+    t: reference,
+    dockerfile: pathInContext,
+    buildargs: { ...dockerProxies(), ...buildArgs },
+    version: dockerfile !== undefined && (await usesBuildKit(docker)) ? '2' : '1',
+    platform: platform ?? '',
+    forcerm: true,
+  } as const;
+  if (dockerfile !== undefined) {
+    await pullBaseImages(docker, dockerfile, buildArgs, platform);
+  }
+  await (typeof context === 'string'
+    ? buildFolder(docker, context, options)
+    : buildArchive(docker, contextArchive(context), options));
+}

@@ -1,0 +1,121 @@
+// Pulls and builds through the image client of testcontainers, which knows `docker login`,
+// credential helpers and .dockerignore. Its public builder is not used, because that needs the
+// reaper's image, drops the engine's errors, and may choose another engine than the run's. The
+// imports below rely on the exact version in package.json.
+
+import { PassThrough, Readable } from 'node:stream';
+import type Docker from 'dockerode';
+import type { DockerImageClient } from 'testcontainers/build/container-runtime/clients/image/docker-image-client.js';
+import { followProgress, nullIfNotFound } from '../engine.ts';
+
+/** The key under which `docker login` stores the credentials for Docker Hub. */
+const defaultRegistry = 'https://index.docker.io/v1/';
+
+/**
+ * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a
+ * firewall that drops packets would block startup forever.
+ */
+const registryTimeoutMs = 20_000;
+
+/** Pulls an image, by default for the engine's platform. Rejects with the engine's error. */
+export async function pullImage(docker: Docker, reference: string, platform?: string): Promise<void> {
+  const { ImageName } = await import('testcontainers/build/container-runtime/image-name.js');
+  const name = ImageName.fromString(reference);
+  await withImageClient(docker, (client) =>
+    // Only the search for credentials rejects here, and a public image needs none.
+    client.pull(name, { force: true, platform }).catch((loginError: Error) =>
+      requestPull(docker, name.string, { platform }).catch((cause: Error) => {
+        throw new Error(`${cause.message}; cannot read the credentials: ${loginError.message}`, { cause });
+      }),
+    ),
+  );
+  // The image came from a mirror, so it lacks the name by which it is looked up.
+  if (process.env['TESTCONTAINERS_HUB_IMAGE_NAME_PREFIX'] && !reference.includes('@')) {
+    await docker.getImage(name.string).tag({ repo: reference });
+  }
+}
+
+/** Builds an image from a folder. Rejects with the engine's error. */
+export async function buildFolder(docker: Docker, folder: string, options: Docker.ImageBuildOptions): Promise<void> {
+  await withImageClient(docker, (client) => client.build(folder, options));
+}
+
+/**
+ * Pulls the base images of a Dockerfile that may be private. If that fails, the build reports it,
+ * provided that it needs the image.
+ */
+export async function pullBaseImages(
+  docker: Docker,
+  dockerfile: string,
+  buildArgs: Readonly<Record<string, string>>,
+  platform?: string,
+): Promise<void> {
+  // This import reads config.json. An empty or invalid file is an unhandled rejection, unless a
+  // search for credentials follows at once.
+  const { getAuthConfig } = await import('testcontainers/build/container-runtime/auth/get-auth-config.js');
+  await getAuthConfig(defaultRegistry).catch(() => undefined);
+
+  const { getDockerfileImages } = await import('testcontainers/build/utils/dockerfile-parser.js');
+  for (const { string: reference } of await getDockerfileImages(dockerfile, buildArgs)) {
+    // A name without a slash is that of an official image, or of an earlier stage.
+    if (reference.includes('/')) {
+      await nullIfNotFound(docker.getImage(reference).inspect())
+        .then(async (image) => image ?? pullImage(docker, reference, platform))
+        .catch(() => undefined);
+    }
+  }
+}
+
+/** The client ignores errors in progress streams, so its requests are followed here instead. */
+async function withImageClient(docker: Docker, use: (client: DockerImageClient) => Promise<void>): Promise<void> {
+  const { DockerImageClient } = await import(
+    'testcontainers/build/container-runtime/clients/image/docker-image-client.js'
+  );
+  let outcome = Promise.resolve();
+  const follow = async (request: Promise<void>): Promise<Readable> => {
+    outcome = request;
+    await Promise.allSettled([request]);
+    return Readable.from([]);
+  };
+  const requests = {
+    pull: (reference: string, options: object) => follow(requestPull(docker, reference, options)),
+    buildImage: (archive: Readable, options: Docker.ImageBuildOptions) =>
+      follow(buildArchive(docker, archive, options)),
+  };
+  await use(new DockerImageClient(requests as unknown as Docker, defaultRegistry));
+  await outcome;
+}
+
+/** Builds an image from a tar archive, which testcontainers does not accept. */
+export async function buildArchive(
+  docker: Docker,
+  archive: NodeJS.ReadableStream,
+  options: Docker.ImageBuildOptions,
+): Promise<void> {
+  // If a file cannot be read, the engine gets an invalid archive and ends the build. dockerode
+  // would leave BuildKit's session open after an aborted request.
+  const body = archive.pipe(new PassThrough());
+  let readError: Error | undefined;
+  archive.on('error', (error: Error) => {
+    readError = error;
+    body.end('truncated');
+  });
+  await docker
+    .buildImage(body, options)
+    .then((progress) => followProgress(docker, progress))
+    .finally(() => readError && Promise.reject(readError));
+}
+
+async function requestPull(docker: Docker, reference: string, options: object): Promise<void> {
+  const controller = new AbortController();
+  const timeout = setTimeout(() => controller.abort(), registryTimeoutMs);
+  try {
+    const progress = await docker.pull(reference, { ...options, abortSignal: controller.signal });
+    clearTimeout(timeout);
+    await followProgress(docker, progress);
+  } catch (thrown) {
+    throw controller.signal.aborted ? new Error(`no response within ${registryTimeoutMs / 1000} s`) : thrown;
+  } finally {
+    clearTimeout(timeout);
+  }
+}
