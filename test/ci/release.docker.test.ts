@@ -1,32 +1,25 @@
 // @module-tag slow
 
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { freeAddresses } from '../../examples/library/addresses.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 import { root } from '../support/pages.ts';
+import { startRegistry } from '../support/registry.ts';
 import { runStep, startScript } from './steps.ts';
 
-it.runIf((await needsDocker()) && needsProgram('docker-registry', '--version'))(
+it.runIf((await needsDocker()) && needsProgram('docker', '--version'))(
   "a release pushes the agent's image, and a run pulls it as its base image",
   async () => {
     await withDirectory(async (directory) => {
-      const [address = ''] = await freeAddresses(1);
-      const storage = { filesystem: { rootdirectory: join(directory, 'storage') } };
-      writeFileSync(
-        join(directory, 'registry.yml'),
-        JSON.stringify({ version: '0.1', storage, http: { addr: address } }),
-      );
-      const registry = spawn('docker-registry', ['serve', 'registry.yml'], { cwd: directory, stdio: 'ignore' });
+      const { address, stop } = await startRegistry();
       const image = `${address}/owner/name/agent:1.2.3`;
-      onTestFinished(() => {
-        registry.kill('SIGKILL');
+      onTestFinished(async () => {
+        await stop();
         spawnSync('docker', ['rmi', image]);
       });
-      await expect.poll(async () => (await fetch(`http://${address}/v2/`)).ok).toBe(true);
 
       symlinkSync(join(root, 'scripts'), join(directory, 'scripts'));
       const variables = { REGISTRY: address, GITHUB_REPOSITORY: 'Owner/Name', GITHUB_REF_NAME: 'v1.2.3' };

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { findPrograms } from '../../src/simulator/databases/postgres/installed/programs.ts';
@@ -75,6 +76,28 @@ export function needsNode(version: string): string | false {
 /** Whether a program can be run with these arguments. */
 export function needsProgram(name: string, ...args: readonly string[]): boolean {
   return spawnSync(name, args).status === 0 || missing(name, 'install it, and add it to PATH');
+}
+
+/** The folder of a `docker` command that can use BuildKit. False if PATH has none. */
+export function needsBuildKit(): string | false {
+  const options = { env: { ...process.env, DOCKER_BUILDKIT: '1' }, encoding: 'utf8' } as const;
+  const hasBuildKit = (folder: string) =>
+    spawnSync(join(folder, 'docker'), ['build', '--help'], options).stdout?.includes('--secret');
+  return process.env['PATH']?.split(delimiter).find(hasBuildKit) ?? missing('BuildKit', "install Docker's buildx");
+}
+
+/**
+ * The prefix for a command that must reach the engine's socket, but not its containers. Outside
+ * Linux, those are in a virtual machine anyway. False if this machine forbids user namespaces.
+ */
+export function needsSeparateNetwork(): readonly string[] | false {
+  if (process.platform !== 'linux') {
+    return [];
+  }
+  const args = ['--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+  return spawnSync('unshare', [...args, 'true']).status === 0
+    ? ['unshare', ...args]
+    : skip('a network namespace', 'install iproute2, and allow unprivileged user namespaces');
 }
 
 /** Whether openssl is installed, which creates the certificates for TLS tests. */

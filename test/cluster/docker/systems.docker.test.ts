@@ -1,18 +1,14 @@
 // @module-tag integration
 
-import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { gzipSync } from 'node:zlib';
 import { RedisContainer } from '@testcontainers/redis';
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DockerCluster } from '../../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../../src/cluster/docker/engine.ts';
-import { baseImage, ensureImage } from '../../../src/cluster/docker/images/base-image.ts';
+import { baseImage } from '../../../src/cluster/docker/images/base-image.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import { TestedNode } from '../../../src/system/tested-node.ts';
 import { needsDocker } from '../../support/needs.ts';
@@ -95,21 +91,6 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
     });
   });
 
-  it('pulls an image from a registry', async () => {
-    const registry = await serveImage('kept/nothing', 'v1');
-    try {
-      const image = await ensureImage(docker, registry.reference, log);
-      expect(image.id).toBe(registry.id);
-      await docker.getImage(registry.reference).remove();
-      await expect(ensureImage(docker, `${registry.reference}0`, log)).rejects.toMatchObject({
-        code: 'no-image',
-        message: expect.stringContaining(`${registry.reference}0`),
-      });
-    } finally {
-      registry.close();
-    }
-  });
-
   it('reports which condition was not met and the output of the nodes, even if the check hangs', {
     tags: 'slow',
   }, async () => {
@@ -164,47 +145,3 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
     await cluster.stop();
   });
 });
-
-/**
- * A registry on this machine with a single image, which has one empty layer (Docker Registry HTTP
- * API, version 2).
- */
-async function serveImage(name: string, tag: string) {
-  const digestOf = (bytes: Buffer) => `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
-  const emptyArchive = Buffer.alloc(1024);
-  const layer = gzipSync(emptyArchive);
-  const config = json({
-    architecture: process.arch === 'x64' ? 'amd64' : process.arch,
-    os: 'linux',
-    rootfs: { type: 'layers', diff_ids: [digestOf(emptyArchive)] },
-  });
-  const type = 'application/vnd.docker.distribution.manifest.v2+json';
-  const described = (mediaType: string, bytes: Buffer) => ({ mediaType, size: bytes.length, digest: digestOf(bytes) });
-  const manifest = json({
-    schemaVersion: 2,
-    mediaType: type,
-    config: described('application/vnd.docker.container.image.v1+json', config),
-    layers: [described('application/vnd.docker.image.rootfs.diff.tar.gzip', layer)],
-  });
-  const responses = new Map([
-    ['/v2/', json({})],
-    ...[tag, digestOf(manifest)].map((reference) => [`/v2/${name}/manifests/${reference}`, manifest] as const),
-    ...[config, layer].map((blob) => [`/v2/${name}/blobs/${digestOf(blob)}`, blob] as const),
-  ]);
-  const http = createServer(({ url = '', method }, response) => {
-    const body = responses.get(url);
-    response.statusCode = body === undefined ? 404 : 200;
-    if (body === manifest) {
-      response.setHeader('content-type', type).setHeader('docker-content-digest', digestOf(manifest));
-    }
-    response.setHeader('content-length', body?.length ?? 0);
-    response.end(method === 'HEAD' ? undefined : body);
-  });
-  await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve));
-  const { port } = http.address() as AddressInfo;
-  return { reference: `127.0.0.1:${port}/${name}:${tag}`, id: digestOf(config), close: () => http.close() };
-}
-
-function json(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value));
-}
