@@ -7,7 +7,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 /** Packages that fall back to JavaScript, and the harness, which the program does not load. */
 const uncheckedPackages = new Set(['bufferutil', 'utf-8-validate', 'ssh2', 'raft-chaos']);
@@ -16,6 +16,8 @@ interface Manifest {
   readonly name?: string;
   readonly dependencies?: object;
   readonly optionalDependencies?: object;
+  readonly peerDependencies?: object;
+  readonly peerDependenciesMeta?: object;
 }
 
 function readManifest(folder: string): Manifest {
@@ -30,6 +32,15 @@ function findPackages(folder: string, names: readonly string[]): readonly string
     .filter((name) => !uncheckedPackages.has(name))
     .flatMap((name) => searched.map((parent) => join(parent, name)).find(existsSync) ?? [])
     .map((path) => realpathSync(path));
+}
+
+/** Returns the folders of the packages that the one in `folder` cannot do without. */
+function requiredPackages(folder: string): readonly string[] {
+  const { dependencies, peerDependencies, optionalDependencies = {}, peerDependenciesMeta = {} } = readManifest(folder);
+  return findPackages(folder, [
+    ...Object.keys(dependencies ?? {}).filter((name) => !(name in optionalDependencies)),
+    ...Object.keys(peerDependencies ?? {}).filter((name) => !(name in peerDependenciesMeta)),
+  ]);
 }
 
 function findAddOns(folder: string): readonly string[] {
@@ -64,10 +75,15 @@ function addOnFailure(packages: readonly string[]): string | null {
 // Maps each package to one that depends on it, and grows during the loop. Development dependencies
 // are left out: most projects have a bundler or a test runner with an add-on.
 const dependents = new Map<string, string | null>([[process.cwd(), null]]);
+// A monorepo may list the program's dependencies at its root.
+for (let parent = dirname(process.cwd()); parent !== '/'; parent = dirname(parent)) {
+  for (const dependency of requiredPackages(parent)) {
+    dependents.set(dependency, parent);
+  }
+}
 for (const [folder, dependent] of dependents) {
-  const { name = folder, dependencies = {}, optionalDependencies = {} } = readManifest(folder);
-  const required = Object.keys(dependencies).filter((dependency) => !(dependency in optionalDependencies));
-  for (const dependency of findPackages(folder, required)) {
+  const { name = folder, optionalDependencies = {} } = readManifest(folder);
+  for (const dependency of requiredPackages(folder)) {
     dependents.set(dependency, folder);
   }
 

@@ -105,6 +105,7 @@ it.runIf(await needsDocker())('refuses the add-ons of another platform, but only
     writeFiles(folder, {
       'package.json': JSON.stringify({
         dependencies: { lazy: '*', 'per-platform': '*', 'with-fallback': '*' },
+        peerDependencies: { peer: '*' },
         devDependencies: { bundler: '*' },
       }),
       'server.js': '',
@@ -114,6 +115,8 @@ it.runIf(await needsDocker())('refuses the add-ons of another platform, but only
       'node_modules/per-platform/index.js': 'require(process.platform);',
       'node_modules/with-fallback/package.json': hasOptional('with-fallback'),
       'node_modules/with-fallback/index.js': 'try { require(process.platform); } catch {}',
+      'node_modules/peer/package.json': '{ "name": "peer" }',
+      'node_modules/peer/index.node': machO,
       'node_modules/darwin/index.node': machO,
       'node_modules/bundler/index.node': machO,
     });
@@ -122,7 +125,7 @@ it.runIf(await needsDocker())('refuses the add-ons of another platform, but only
     const error = await refused.start().catch((thrown) => thrown);
     await refused.stop();
     expect(error).toMatchObject({ code: 'bad-system', remedy: expect.stringContaining('dockerfile') });
-    expect(error.message.match(/(?<=add-on of )\S+/g)).toEqual(['lazy', 'per-platform']);
+    expect(error.message.match(/(?<=add-on of )\S+/g)).toEqual(['lazy', 'per-platform', 'peer']);
   }),
 );
 

@@ -77,7 +77,8 @@ export async function ensureImage(
   platform?: string,
 ): Promise<BaseImage> {
   const cached = await findImage(docker, reference);
-  if (cached !== null) {
+  const architecture = platform?.split('/')[1];
+  if (cached !== null && (architecture === undefined || architecture === cached.architecture)) {
     return cached;
   }
 
@@ -86,7 +87,8 @@ export async function ensureImage(
   if (pullFailure === null) {
     return requireImage(docker, reference);
   }
-  throw new ChaosError('no-image', `image ${reference} not found locally, and pull failed: ${pullFailure}`, {
+  const wanted = platform === undefined ? reference : `${reference} for ${platform}`;
+  throw new ChaosError('no-image', `image ${wanted} not found locally, and pull failed: ${pullFailure}`, {
     remedy: /no match(ing manifest)? for/.test(pullFailure)
       ? 'Set DOCKER_DEFAULT_PLATFORM to a platform that the image has, such as linux/amd64.'
       : 'Check the image name and access to the registry (`docker login`), or load the image with `docker load`.',

@@ -29,7 +29,8 @@ export async function buildImage(docker: Docker, build: Build): Promise<void> {
   try {
     await (usesCli ? buildWithCli(build) : buildWithSocket(docker, build));
   } catch (cause) {
-    const message = engineMessage(cause);
+    // A failed step may print the URL of a proxy, with its password.
+    const message = engineMessage(cause).replace(/(:\/\/[^\s:/]*:)[^\s/]+@/g, '$1***@');
     throw new ChaosError('image-build-failed', `cannot build ${build.dockerfile ?? build.reference}: ${message}`, {
       remedy: remedies.find(([pattern]) => pattern.test(message))?.[1] ?? build.remedy,
       cause,

@@ -20,7 +20,8 @@ const registryTimeoutMs = 20_000;
 /** Pulls an image, by default for the engine's platform. Rejects with the engine's error. */
 export async function pullImage(docker: Docker, reference: string, platform?: string): Promise<void> {
   const { ImageName } = await import('testcontainers/build/container-runtime/image-name.js');
-  const name = ImageName.fromString(reference);
+  // The client finds the credentials for Docker Hub only for a name without a registry.
+  const name = ImageName.fromString(reference.replace(/^(index\.)?docker\.io\//, ''));
   await withImageClient(docker, (client) =>
     // Only the search for credentials rejects here, and a public image needs none.
     client.pull(name, { force: true, platform }).catch((loginError: Error) =>

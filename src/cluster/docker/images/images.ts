@@ -156,20 +156,19 @@ class ImageBuilder {
 
     const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
     const remedy = 'Correct the Dockerfile, or `context` and `buildArgs` of `image` in the system definition.';
-    const isBuiltIn = dirname(dockerfile) === nodeImageFolder;
-    const settings = isBuiltIn
-      ? { buildArgs, remedy: baseRemedy }
-      : { buildArgs, remedy, dockerfile, platform: this.#platform };
     // The context is either a selection of files or the path of a folder.
-    if (typeof context !== 'string') {
-      return this.buildIfMissing(name, await loadContext(dockerfile, context), settings);
+    const files = typeof context === 'string' ? context : await loadContext(dockerfile, context);
+    if (typeof files !== 'string' && dirname(dockerfile) === nodeImageFolder) {
+      return this.buildIfMissing(name, files, { buildArgs, remedy: baseRemedy });
     }
-    // Always ask the engine to build this image, and rely on its build cache. Hashing the build
-    // context to detect changes would not work here, because only the engine knows which files
-    // .dockerignore excludes.
-    const reference = `${name}:latest`;
+
+    // Always build a user's Dockerfile, and rely on the engine's cache: only the engine knows if a
+    // base image has changed. The tag keeps concurrent runs in other checkouts apart.
+    const platform = this.#platform;
+    const tag = await contextDigest(new Map(), JSON.stringify([process.cwd(), image, this.#base.id, platform]));
+    const reference = `${name}:${tag}`;
     this.#log(`building the image ${reference} from ${dockerfile}`);
-    return this.#build(reference, context, settings);
+    return this.#build(reference, files, { buildArgs, remedy, dockerfile, platform });
   }
 
   /**
@@ -178,8 +177,8 @@ class ImageBuilder {
    * They are not hashed, so an existing image is found without creating them first.
    */
   async buildIfMissing(name: string, context: BuildContext, settings: BuildSettings): Promise<BaseImage> {
-    const { buildArgs, platform, createFiles } = settings;
-    const digest = await contextDigest(context, JSON.stringify([this.#base.id, buildArgs, platform]));
+    const { buildArgs, createFiles } = settings;
+    const digest = await contextDigest(context, JSON.stringify([this.#base.id, buildArgs]));
     const reference = `${name}:${digest}`;
     const existing = await findImage(this.#docker, reference);
     if (existing !== null) {
