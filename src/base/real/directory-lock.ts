@@ -2,7 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
-import { join } from 'node:path';
+import { tmpdir } from 'node:os';
+import { join, resolve as resolvePath } from 'node:path';
 import { asChaosError, type Callback, errorCode, failure, success } from '../errors.ts';
 import { type DirectoryLock, directoryInUse } from '../ports/disk.ts';
 
@@ -139,7 +140,10 @@ function listen(directory: string, name: string): Promise<Server> {
   });
 }
 
-/** Whether a process is listening on this socket, even if it is paused or its backlog is full. */
+/**
+ * Whether a process is listening on this socket, even if it is paused. Only Linux tells a full
+ * backlog from a dead listener.
+ */
 function isAlive(directory: string, name: string): Promise<boolean> {
   return withSocketPath(directory, name, async (path) => {
     const socket = connect({ path });
@@ -149,7 +153,8 @@ function isAlive(directory: string, name: string): Promise<boolean> {
       return true;
     } catch (error) {
       const code = errorCode(error);
-      if (code === 'ECONNREFUSED' || code === 'ENOENT') {
+      // For the empty file of a released lock, Linux reports ECONNREFUSED, and macOS ENOTSOCK.
+      if (code === 'ECONNREFUSED' || code === 'ENOTSOCK' || code === 'ENOENT') {
         return false;
       }
       if (code === 'EAGAIN' || code === 'ECONNRESET') {
@@ -163,20 +168,40 @@ function isAlive(directory: string, name: string): Promise<boolean> {
 /** The maximum length of a Unix socket address in bytes, on the most restrictive platform. */
 const maxSocketPathBytes = 103;
 
+const fitsSocketAddress = (path: string): boolean => Buffer.byteLength(path) <= maxSocketPathBytes;
+
 /**
- * Calls `use` with the socket's path. If the path is too long for a socket address, passes a
- * shorter equivalent under `/proc` (Linux only).
+ * Calls `use` with the socket's path, or with a shorter path to the same file if that is too long
+ * for a socket address. `/proc` is preferred, because a container may have no writable `/tmp`.
  */
 async function withSocketPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name);
-  if (Buffer.byteLength(path) <= maxSocketPathBytes) {
+  if (fitsSocketAddress(path)) {
     return use(path);
+  }
+  if (!fs.existsSync('/proc/self/fd')) {
+    return withSymlinkedPath(directory, name, use);
   }
   const handle = await fs.promises.open(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
   try {
     return await use(`/proc/self/fd/${handle.fd}/${name}`);
   } finally {
     await handle.close();
+  }
+}
+
+/** Reaches the socket through a symlink in a temporary folder that only this user can change. */
+async function withSymlinkedPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
+  const parent = fitsSocketAddress(join(tmpdir(), 'raft-XXXXXX/d', name)) ? tmpdir() : '/tmp';
+  const folder = await fs.promises.mkdtemp(join(parent, 'raft-'));
+  const link = join(folder, 'd');
+  try {
+    await fs.promises.symlink(resolvePath(directory), link);
+    return await use(join(link, name));
+  } finally {
+    // This must reject if someone has removed the link, because a live holder then looked dead.
+    await fs.promises.unlink(link);
+    await fs.promises.rmdir(folder);
   }
 }
 

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -9,11 +9,14 @@ import { scaled } from '../../support/scale.ts';
 
 const rounds = scaled(1, 3);
 let root = '';
+let nodeFlags: readonly string[] = [];
+const withoutProc = ['--require', join(import.meta.dirname, 'no-proc.cjs')];
 const children = new Set<ChildProcess>();
 
 /** A process that tries to acquire the lock, and the result that it reported. */
-async function holder(directory: string): Promise<{ child: ChildProcess; output: string }> {
-  const child = spawn(process.execPath, [join(import.meta.dirname, 'lock-holder.mjs'), root, directory], {
+async function holder(directory: string, environment = {}): Promise<{ child: ChildProcess; output: string }> {
+  const child = spawn(process.execPath, [...nodeFlags, join(import.meta.dirname, 'lock-holder.mjs'), root, directory], {
+    env: { ...process.env, ...environment },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   children.add(child);
@@ -48,8 +51,25 @@ async function released(child: ChildProcess): Promise<void> {
   children.delete(child);
 }
 
-describe.each([longPath, 'data'])('a lock on the directory %s', (directory) => {
-  beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
+it('excludes processes that reach a long directory in different ways', async () => {
+  mkdirSync(join(root, longPath), { recursive: true });
+  symlinkSync(longPath, join(root, 'short'));
+  nodeFlags = withoutProc;
+  expect((await holder(longPath, { TMPDIR: join(root, longPath) })).output).toBe('locked');
+  expect((await holder('short')).output).toBe('directory-in-use');
+  nodeFlags = [];
+  expect((await holder(longPath)).output).toBe('directory-in-use');
+});
+
+describe.each([
+  ['a short path', 'data', []],
+  ['a long path', longPath, []],
+  ['a long path, without /proc', longPath, withoutProc],
+])('a lock on a directory with %s', (_, directory, flags) => {
+  beforeEach(() => {
+    nodeFlags = flags;
+    mkdirSync(join(root, directory), { recursive: true });
+  });
 
   it('is exclusive, and free as soon as its holder is killed', {
     tags: directory === longPath ? [] : ['slow'],
