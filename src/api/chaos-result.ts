@@ -2,6 +2,7 @@
 // returns, so that a test need not know which of them it got.
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
+import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
 import type { RunsResult, SeriesResult } from './run.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
@@ -122,7 +123,7 @@ function describeRun(run: CheckedRun | null): readonly string[] {
   const names = active.filter(({ effective }) => effective).map((fault) => `${fault.nemesis} ${fault.description}`);
   const faults = names.length === 0 ? [] : [`Active faults: ${[...new Set(names)].join('; ')}`];
   const cause = run.cause === undefined ? [] : [`Cause: ${run.cause}`];
-  return [...cause, ...faults, `Report: ${run.report}`, `Reproduce: ${run.command}`];
+  return [...cause, ...faults, `Report: ${run.report}`, withPasteableCommands(`Reproduce: ${run.command}`)];
 }
 
 /** Restores the class of a run's error, which was lost when the result became plain data. */

@@ -3,6 +3,7 @@ import { stripVTControlCharacters, styleText } from 'node:util';
 import { escapeControl, escapeControlLines } from '../base/escape.ts';
 import { Interrupt, terminationSignals } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
+import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
 import { type CheckOutcome, checkMarks, type Validity } from '../checker/verdict.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 
@@ -30,7 +31,7 @@ export class Terminal {
     Terminal.#hasPrintedJson = false;
   }
 
-  /** Prints a line as it is, so that a command or a path can be copied. */
+  /** Prints a line without wrapping, so that a command or a path can be copied. */
   print(line: string): void {
     this.#writeLine(process.stdout, escapeLine(line));
   }
@@ -88,7 +89,7 @@ export class Terminal {
 
   /** Prints a progress message that is prose, and so may be wrapped. */
   logText(text: string): void {
-    const lines = wrap(escapeControlLines(text), terminalWidth(process.stderr) - 2);
+    const lines = wrap(escapeControlLines(withPasteableCommands(text)), terminalWidth(process.stderr) - 2);
     this.#writeLine(process.stderr, lines.join('\n  '));
   }
 
@@ -158,7 +159,7 @@ export class Terminal {
  * newline therefore cannot pass for a line of this program's own output.
  */
 function escapeLine(text: string): string {
-  return escapeControlLines(text).replaceAll('\n', '\n    ');
+  return escapeControlLines(withPasteableCommands(text)).replaceAll('\n', '\n    ');
 }
 
 export function terminalWidth(stream: NodeJS.WriteStream = process.stdout): number {
@@ -201,7 +202,10 @@ const widthOf = (text: string): number => stripVTControlCharacters(text).length;
 /** Wraps text after a label, with a hanging indent. */
 function wrapAfterLabel(label: string, text: string): string {
   const indent = widthOf(label);
-  return label + wrap(escapeControlLines(text), terminalWidth() - indent).join(`\n${' '.repeat(indent)}`);
+  return (
+    label +
+    wrap(escapeControlLines(withPasteableCommands(text)), terminalWidth() - indent).join(`\n${' '.repeat(indent)}`)
+  );
 }
 
 const verdictStyles = {

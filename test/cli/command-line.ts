@@ -1,15 +1,30 @@
 import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { v8Flags } from '../support/v8-flags.ts';
 
 const program = join(import.meta.dirname, '../../dist/cli/main.js');
 
-/** Tests match whole sentences, which must not depend on where a line breaks. */
-const unwrapped = { COLUMNS: '10000' };
+/**
+ * Tests match whole sentences, which must depend neither on where a line breaks nor on where the
+ * clone is. On PATH, as after a global installation, the program calls itself `raft-chaos`.
+ */
+const stableOutput = { COLUMNS: '10000', PATH: `${linkProgram()}${delimiter}${process.env['PATH']}` };
+
+/** Returns a folder in which `raft-chaos` is a link to the program. */
+function linkProgram(): string {
+  const folder = join(import.meta.dirname, '../../node_modules/.cache/raft-chaos-bin');
+  mkdirSync(folder, { recursive: true });
+  // Test files do this in parallel, so the link is replaced atomically.
+  const temporary = join(folder, randomUUID());
+  symlinkSync(program, temporary);
+  renameSync(temporary, join(folder, 'raft-chaos'));
+  return folder;
+}
 
 export interface CommandResult {
   readonly status: number | null;
@@ -33,7 +48,7 @@ export function start(
 ): RunningCommand {
   const child = spawn(process.execPath, [...v8Flags, program, ...args], {
     ...(directory === undefined ? {} : { cwd: directory }),
-    env: { ...process.env, ...unwrapped, ...environment },
+    env: { ...process.env, ...stableOutput, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let stdout = '';
@@ -94,7 +109,7 @@ export async function runInProcess(
       return true;
     }),
   );
-  for (const [name, value] of Object.entries({ ...unwrapped, ...environment })) {
+  for (const [name, value] of Object.entries({ ...stableOutput, ...environment })) {
     vi.stubEnv(name, value);
   }
   const handlers = process.listenerCount('SIGINT');

@@ -1,0 +1,60 @@
+// Messages and stored runs spell commands as `raft-chaos run ...`, for a POSIX shell. But only a
+// global installation puts that name on PATH, so commands are adapted when they are printed.
+
+import { realpathSync } from 'node:fs';
+import { delimiter, join, relative, sep } from 'node:path';
+import { shellQuote, shellSplit } from '../escape.ts';
+import { builtFolder } from './package-folder.ts';
+
+/** Matches a command after a label or in backticks, and captures its arguments. */
+const commandPattern =
+  /(?<=`|: +)raft-chaos ((?:run|nightly|check|replay|shrink|report|serve|model|list|doctor)\b(?:'[^'\n]*'|\\'|[^`'\n])*)/g;
+
+/** Rewrites the commands in a message so that they work in the shell that started this process. */
+export function withPasteableCommands(message: string): string {
+  if (!message.includes('raft-chaos ')) {
+    return message;
+  }
+  return message.replace(commandPattern, (_, args: string) => {
+    const command = `${launcher()} ${args}`;
+    return process.platform === 'win32' ? command.replace(/(?:'[^']*'|\\')+/g, requoteForWindows) : command;
+  });
+}
+
+/** The words that start this very copy of raft-chaos from the current folder. */
+function launcher(): string {
+  const program = join(builtFolder, 'cli/main.js');
+
+  // Package managers add `node_modules/.bin` to PATH, but the user's shell does not have it.
+  const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('.bin'));
+  if (folders.map((folder) => tryRealpath(join(folder, 'raft-chaos'))).find(Boolean) === program) {
+    return 'raft-chaos';
+  }
+  // With Plug'n'Play, only Yarn can resolve the dependencies.
+  if (process.versions['pnp'] !== undefined) {
+    return 'yarn raft-chaos';
+  }
+  // Unless the project has the package, npx would download whatever the registry has by that name.
+  if (tryRealpath('node_modules/raft-chaos/dist/cli/main.js') === program) {
+    return 'npx raft-chaos';
+  }
+  const path = relative(process.cwd(), program);
+  return `node ${shellQuote((path.startsWith('..') ? program : path).replaceAll(sep, '/'))}`;
+}
+
+function tryRealpath(path: string): string | null {
+  try {
+    return realpathSync(path);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Double quotes work in cmd, PowerShell and Git Bash. A word that one of them would expand there
+ * has no common spelling, and is quoted for PowerShell, which also takes typographic quotes.
+ */
+function requoteForWindows(quoted: string): string {
+  const [word = ''] = shellSplit(quoted);
+  return /["“-„$%!`]|\\$/.test(word) ? `'${word.replace(/['‘-‛]/g, '$&$&')}'` : `"${word}"`;
+}
