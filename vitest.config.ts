@@ -11,6 +11,11 @@ import { scaled } from './test/support/scale.ts';
 import { type Tier, tagsFilterOf, tiers, tiersIn } from './test/support/tiers.ts';
 import { v8Flags } from './test/support/v8-flags.ts';
 
+if (process.platform === 'win32') {
+  process.stderr.write('The tests do not run on Windows. Use WSL (https://learn.microsoft.com/windows/wsl/install).\n');
+  process.exit(1);
+}
+
 /** Quick tests that load nothing from dist/, so that they can run from source without a build. */
 const pure =
   /^test\/(raft|raft-rules|simulator\/world|checker|history)\/(?!.*\b(convergence|corpus|generated|mutants|samples|field-names|maelstrom)\.test)/;

@@ -2,6 +2,7 @@
 // files that merely define a system do not need it. call.ts passes each call to worker.ts.
 
 import { ChaosError } from '../base/errors.ts';
+import { resolveLatest } from '../controller/store/latest.ts';
 import { adaptForTestRunner, type CallControls, callWorker, captureCallerStack } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check/check.ts';
@@ -46,22 +47,30 @@ export async function runChaos({
  * Replays a run from its folder or its `report.html`, like `raft-chaos replay`. Rejects with a
  * ChaosError if `path` holds no run, or its code is not given.
  */
-export function replay(
+export async function replay(
   path: string,
   { signal, onProgress, ...options }: ReplayOptions & CallControls = {},
 ): Promise<ReplayResult> {
-  return call({ name: 'replay', path, options }, { signal, onProgress }, captureCallerStack(replay));
+  return call(
+    { name: 'replay', path: resolveLatest(path), options },
+    { signal, onProgress },
+    captureCallerStack(replay),
+  );
 }
 
 /**
  * Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError
  * unless it is invalid.
  */
-export function shrink(
+export async function shrink(
   path: string,
   { signal, onProgress, ...options }: ShrinkOptions & CallControls = {},
 ): Promise<ShrinkResult> {
-  return call({ name: 'shrink', path, options }, { signal, onProgress }, captureCallerStack(shrink));
+  return call(
+    { name: 'shrink', path: resolveLatest(path), options },
+    { signal, onProgress },
+    captureCallerStack(shrink),
+  );
 }
 
 /**
@@ -75,7 +84,7 @@ export async function check(
 ): Promise<CheckResult> {
   const callerStack = captureCallerStack(check);
   const { checkIsolated } = await import('./check/isolated.ts');
-  return checkIsolated(path, options, { signal, onProgress, callerStack });
+  return checkIsolated(resolveLatest(path), options, { signal, onProgress, callerStack });
 }
 
 async function call<Result>(task: ApiCall, controls: CallControls, callerStack: string): Promise<Result> {

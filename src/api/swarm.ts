@@ -8,8 +8,9 @@ import { type RunRequest, scenariosNeedingOwnLoad } from '../controller/spec/res
 import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
+import { updateLatest } from '../controller/store/latest.ts';
 import { readOriginal } from '../controller/store/replay.ts';
-import { readRunHistory, updateLatestLink } from '../controller/store/run-folder.ts';
+import { readRunHistory } from '../controller/store/run-folder.ts';
 import type { SimulationPool } from '../search/pool.ts';
 import type { SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
@@ -106,7 +107,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   // Each stored run has moved the link. A shrunk run moves it again, and is then the one shown.
   const shown = shownRunOf({ status, runs });
   if (shown !== undefined) {
-    updateLatestLink(shown.folder);
+    updateLatest(shown.folder);
   }
   const invalid = runs.find((run): run is CheckedRun => run.valid === false);
   const shrunk =

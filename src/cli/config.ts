@@ -29,7 +29,7 @@ export function addConfigHook(program: Command): void {
 
     // A subcommand, such as `nightly merge`, uses the section of its parent.
     const commandName = isSubcommand ? parent.name() : command.name();
-    const shared = sharedConfig(config, commandName, command.args[0]);
+    const shared = sharedConfig(config, commandName, command.processedArgs[0]);
     const section = recordOf(config[commandName]);
     if (path === undefined) {
       folderOptions.set(command, { ...shared, ...section });

@@ -18,12 +18,16 @@ function exit(status: number): never {
  * outcome whatever the tested code does.
  */
 async function executeInSubprocess(): Promise<number> {
-  // The subprocess has its own process group, or it would receive Ctrl-C twice.
-  const subprocess = new Subprocess({ detached: true });
+  // The subprocess has its own process group, or it would receive Ctrl-C twice. But on Windows a
+  // detached process has no console, and `kill` ends it at once, so the console delivers Ctrl-C.
+  const detached = process.platform !== 'win32';
+  const subprocess = new Subprocess({ detached });
   const { child } = subprocess;
   for (const signal of terminationSignals) {
     process.on(signal, () => {
-      child.kill(signal);
+      if (detached) {
+        child.kill(signal);
+      }
       subprocess.abortIfBlocked();
     });
   }

@@ -14,6 +14,7 @@ import { loggerOf } from '../api/progress.ts';
 import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { argsOf, parseOptions, withDefaults } from '../base/options.ts';
+import { refuseOnWindows } from '../base/real/platform.ts';
 import { revealOptions } from '../controller/spec/secret-options.ts';
 import { executeBatch } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
@@ -51,6 +52,8 @@ export async function runNightly(
   context: NightlyContext,
   configured: NightlyOptions = {},
 ): Promise<NightlyResult> {
+  // Its lock is a Unix socket.
+  refuseOnWindows('a nightly run');
   const { options, defaults } = await withholdSecrets(overrides, configured);
   const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...defaults, ...options }));
   const { knownFailures, nightlyDir, resume } = values;

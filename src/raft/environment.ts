@@ -4,6 +4,7 @@ import type { TlsNetwork } from '../base/ports/network.ts';
 import { realClock } from '../base/real/clock.ts';
 import { realDisk } from '../base/real/disk.ts';
 import { tcpNetwork } from '../base/real/network.ts';
+import { refuseOnWindows } from '../base/real/platform.ts';
 import { preSharedKeyNetwork, tlsNetwork } from '../base/real/tls-network.ts';
 import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { RaftPorts } from './member.ts';
@@ -37,6 +38,8 @@ export function createEnvironment(ports: RaftPorts | null, { tls, secret, listen
 
 /** This machine's ports, without a network. */
 export function machineEnvironment() {
+  // Durability relies on O_DSYNC and on syncing directories, and the lock on Unix sockets.
+  refuseOnWindows("the Raft library's file storage");
   const ids = { integer: (low: number, high: number) => randomInt(low, high + 1) };
   return { ports: { clock: realClock(), disk: realDisk('/'), ids }, resolvePath: resolve };
 }

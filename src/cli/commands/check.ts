@@ -6,6 +6,7 @@ import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
 import type { ApiEvent } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';
+import { resolveLatest } from '../../controller/store/latest.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { headlineOf, printReportPath, printResults } from '../print-verdict.ts';
@@ -20,7 +21,7 @@ The defaults are --nil-read absent and --failed-cas value-differed. For edn and 
 as in Knossos.`;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command.argument('<path>', 'a run folder or a history file'), checkOptions)
+  addOptions(command.argument('<path>', 'a run folder or a history file', resolveLatest), checkOptions)
     .addHelpText('after', helpText(help))
     .action(async (path: string, { json, ...options }: WithJsonFlag<CheckOptions>) => {
       const terminal = new Terminal();

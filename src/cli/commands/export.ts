@@ -6,6 +6,7 @@ import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { escapeControlLines } from '../../base/escape.ts';
 import { parseOptions } from '../../base/options.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
+import { resolveLatest } from '../../controller/store/latest.ts';
 import { readRunHistory } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
@@ -23,7 +24,7 @@ interface ExportArguments {
 
 export function configure(command: Command): void {
   command
-    .argument('<path>', 'a run folder or a history file')
+    .argument('<path>', 'a run folder or a history file', resolveLatest)
     .addOption(new Option('--format <format>', 'output format').choices(['edn', 'jsonl']).makeOptionMandatory())
     .addOption(new Option('--from <format>', 'input format').choices(['auto', ...historyFormats]).default('auto'))
     .option('--rename <list>', fileOptions.rename.description)

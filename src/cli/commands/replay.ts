@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { type ReplayOptions, replayOptions } from '../../api/options.ts';
 import { type ReplayResult, replayRun } from '../../api/replay.ts';
+import { resolveLatest } from '../../controller/store/latest.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
@@ -16,7 +17,7 @@ Exit status: that of the new verdict, or 255 if unchanged code produced a differ
 export function configure(command: Command, exit: Exit): void {
   const print = (terminal: Terminal, result: ReplayResult): void =>
     printSeries(terminal, result, [['outcome', result.summary]]);
-  addOptions(command.argument('<run>', "a run's folder or its report.html"), replayOptions)
+  addOptions(command.argument('<run>', "a run's folder or its report.html", resolveLatest), replayOptions)
     .addHelpText('after', helpText(help))
     .action(async (path: string, { json, ...options }: WithJsonFlag<ReplayOptions>) =>
       exit(await callAndPrint(json, (context) => replayRun(path, options, context), print)),

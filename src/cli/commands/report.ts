@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
+import { resolveLatest } from '../../controller/store/latest.ts';
 import {
   readResults,
   readRunHistory,
@@ -15,7 +16,7 @@ import { Terminal } from '../terminal.ts';
 
 export function configure(command: Command): void {
   command
-    .argument('<folder>', 'a run folder')
+    .argument('<folder>', 'a run folder', resolveLatest)
     .option('--system <file>', "the system's module, whose observer interprets the node traces")
     .option('--json', 'print one JSON document instead of text')
     .action(regenerateReport);

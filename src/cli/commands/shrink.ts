@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { type ShrinkOptions, shrinkOptions } from '../../api/options.ts';
 import { shrinkPath } from '../../api/shrink/shrink.ts';
+import { resolveLatest } from '../../controller/store/latest.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
@@ -15,7 +16,7 @@ Exit status: 1 if a smaller failing run or history was found, otherwise 2.`;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(
-    command.argument('<path>', "a run's folder, the report.html of a simulated run, or a history file"),
+    command.argument('<path>', "a run's folder, the report.html of a simulated run, or a history file", resolveLatest),
     shrinkOptions,
   )
     .addHelpText('after', helpText(help))

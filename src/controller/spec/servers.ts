@@ -1,18 +1,26 @@
+import { refuseOnWindows } from '../../base/real/platform.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
+import { suggestBackend } from '../../system/backends.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
+import { hasSimulatedClients } from '../../system/simulated-clients.ts';
 import type { SystemSpec } from './run-spec.ts';
 
 /**
  * Chooses the kind of server for each dependency that a simulation can run on several. `recorded`
  * has those of a run that is being repeated. Throws a UsageError if a dependency refuses the faults
- * or the recorded kind.
+ * or the recorded kind, or if this platform cannot simulate the system.
  */
 export function chooseServers(
   system: SystemDefinition,
   nemeses: readonly NemesisSpec[],
   recorded: SystemSpec['servers'] = {},
 ): Pick<SystemSpec, 'servers'> {
+  // Simulated programs have POSIX paths. This comes first, so that nobody installs a server in vain.
+  if (hasSimulatedClients(system)) {
+    refuseOnWindows(`simulating ${system.name}`, suggestBackend('docker', system));
+  }
+
   const servers = [...dependenciesOf(system)].flatMap(([name, { chooseServer }]) => {
     const faults = nemeses.filter(({ options }) => options['nodes']?.split('+').includes(name));
     return chooseServer === undefined

@@ -2,22 +2,10 @@
 // report, so it is untrusted: links in it are not followed, its documents are validated, and the
 // command that reproduces the run is rebuilt from its options.
 
-import { randomUUID } from 'node:crypto';
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-} from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import type { GenericSchema } from 'valibot';
-import { ChaosError, errorCode, UsageError, writeError } from '../../base/errors.ts';
+import { errorCode, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
@@ -129,34 +117,6 @@ export function makeDirectories(path: string, flag = '--runs-dir'): void {
       }
       throw writeError(error, directory, flag);
     }
-  }
-}
-
-/**
- * Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a
- * symlink.
- */
-export function updateLatestLink(folder: string): void {
-  // `folder` is absolute. A relative path must not be resolved here, because a simulated program
-  // may have changed the working directory.
-  const runsDirectory = dirname(dirname(folder));
-  const latest = join(runsDirectory, 'latest');
-  const tempLink = `${latest}.${randomUUID()}`;
-  try {
-    if (lstatSync(latest, { throwIfNoEntry: false })?.isSymbolicLink() === false) {
-      const remedy = `Move ${latest}, or choose another directory with --runs-dir.`;
-      throw new ChaosError('latest-taken', `${latest} exists, but is not a symbolic link`, { remedy });
-    }
-    // A rename replaces the old link atomically.
-    symlinkSync(relative(runsDirectory, folder), tempLink);
-    try {
-      renameSync(tempLink, latest);
-    } catch (error) {
-      rmSync(tempLink, { force: true });
-      throw error;
-    }
-  } catch (error) {
-    throw error instanceof ChaosError ? error : writeError(error, latest);
   }
 }
 

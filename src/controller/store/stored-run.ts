@@ -39,6 +39,7 @@ import type { RunSpec } from '../spec/run-spec.ts';
 import { describeNodes } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { versions } from '../versions.ts';
+import { updateLatest } from './latest.ts';
 import { moveRedacted } from './redacted-files.ts';
 import {
   createRunFolder,
@@ -46,7 +47,6 @@ import {
   replayCommandOf,
   runFiles,
   type TestRecord,
-  updateLatestLink,
   writeRunJson,
 } from './run-folder.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
@@ -59,7 +59,7 @@ export interface StoredRunRequest extends Definitions {
   /** The run that was shrunk to this one. The path of its report is absolute here. */
   readonly shrunkFrom?: TestRecord['shrunkFrom'];
   readonly command: string;
-  /** Whether the run replays an earlier one. A replay does not update the `latest` symlink. */
+  /** Whether the run replays an earlier one. A replay does not update `latest`. */
   readonly isReplay?: boolean;
   readonly runsDirectory: string;
   readonly interrupt: Interrupt;
@@ -447,7 +447,7 @@ class Recorder {
     };
     writeRunJson(this.#folder, runFiles.test, this.test);
     if (this.#request.isReplay !== true) {
-      updateLatestLink(this.#folder);
+      updateLatest(this.#folder);
     }
 
     this.#originNs = originNs;

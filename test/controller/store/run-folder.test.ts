@@ -2,7 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createRunFolder, removeIfEmpty, updateLatestLink } from '../../../src/controller/store/run-folder.ts';
+import { updateLatest } from '../../../src/controller/store/latest.ts';
+import { createRunFolder, removeIfEmpty } from '../../../src/controller/store/run-folder.ts';
 
 let runs: string;
 beforeEach(() => {
@@ -38,7 +39,7 @@ it('is removed if it has no history, as is the test folder once it is empty', ()
 describe('the link to the latest run', () => {
   it('points to the latest run, even if the previous one was removed', () => {
     for (const name of ['one', 'two']) {
-      updateLatestLink(join(runs, 'test', name));
+      updateLatest(join(runs, 'test', name));
       expect(readlinkSync(join(runs, 'latest'))).toBe(join('test', name));
     }
     expect(readdirSync(runs)).toEqual(['latest']);
@@ -50,7 +51,7 @@ describe('the link to the latest run', () => {
   ])('does not replace %s', (_, make) => {
     const latest = join(runs, 'latest');
     make(latest);
-    expect(() => updateLatestLink(join(runs, 'test/one'))).toThrow(
+    expect(() => updateLatest(join(runs, 'test/one'))).toThrow(
       expect.objectContaining({
         code: 'latest-taken',
         message: expect.stringContaining(latest),

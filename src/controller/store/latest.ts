@@ -1,0 +1,66 @@
+// `runs/latest` is a symlink to the newest run. Windows and some file systems allow none. There a
+// text file names the run, and commands resolve `runs/latest` through it.
+
+import { randomUUID } from 'node:crypto';
+import { existsSync, lstatSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { ChaosError, writeError } from '../../base/errors.ts';
+import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
+
+const pointerFile = 'latest-run.txt';
+const maxPointerBytes = 1024;
+
+/** Points `latest` at this run. Throws `latest-taken` if it exists and is not a symlink. */
+export function updateLatest(folder: string): void {
+  // `folder` is absolute. A relative path must not be resolved here, because a simulated program
+  // may have changed the working directory.
+  const runsDirectory = dirname(dirname(folder));
+  const target = `${basename(dirname(folder))}/${basename(folder)}`;
+  const latest = join(runsDirectory, 'latest');
+  try {
+    if (lstatSync(latest, { throwIfNoEntry: false })?.isSymbolicLink() === false) {
+      const remedy = `Move ${latest}, or choose another directory with --runs-dir.`;
+      throw new ChaosError('latest-taken', `${latest} exists, but is not a symbolic link`, { remedy });
+    }
+    // Windows and WSL may share a folder, so the other kind of pointer may exist, and be stale.
+    if (process.platform !== 'win32' && tryReplaceLink(latest, target)) {
+      rmSync(join(runsDirectory, pointerFile), { force: true });
+    } else {
+      replaceFile(join(runsDirectory, pointerFile), [`${target}\n`]);
+      rmSync(latest, { force: true });
+    }
+  } catch (error) {
+    throw writeError(error, latest);
+  }
+}
+
+/** Replaces a symlink atomically. Returns false if that fails. */
+function tryReplaceLink(link: string, target: string): boolean {
+  const temporary = `${link}.${randomUUID()}`;
+  try {
+    symlinkSync(target, temporary);
+    renameSync(temporary, link);
+    return true;
+  } catch {
+    rmSync(temporary, { force: true });
+    return false;
+  }
+}
+
+/**
+ * Resolves a path such as `runs/latest` or `runs/latest/report.html` where there is no symlink.
+ * Returns any other path unchanged. Throws `unsafe-file` if the pointer leads out of its folder.
+ */
+export function resolveLatest(path: string): string {
+  const match = /^(.*[\\/])?latest([\\/].*)?$/.exec(path);
+  if (match === null || existsSync(path)) {
+    return path;
+  }
+  const [, runsDirectory = '.', rest = ''] = match;
+  const pointer = resolveFile(runsDirectory, pointerFile, maxPointerBytes);
+  if (pointer === null) {
+    return path;
+  }
+  const target = readFileSync(pointer, 'utf8').trim();
+  return listDirectory(runsDirectory, target).length === 0 ? path : join(runsDirectory, target, rest);
+}
