@@ -1,4 +1,5 @@
-// Builds everything into dist/: `npm run build`.
+// Builds everything into dist/: `npm run build`. As `prepare`, it also runs after `npm install` and
+// before `npm pack` in a clone, and when a project installs this package from a git URL.
 //
 //   dist/           src/, compiled module by module
 //   dist/types/     its type declarations
@@ -26,6 +27,7 @@ import { basename, dirname, join, posix } from 'node:path';
 process.chdir(join(import.meta.dirname, '..'));
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+const compiler = 'node_modules/typescript-native/bin/tsc';
 const stampFile = 'dist/.build-stamp';
 
 /** Maps an output file to its source. The first pattern that matches applies. */
@@ -50,6 +52,15 @@ if (!existsSync(stampFile) || readFileSync(stampFile, 'utf8') !== stamp) {
 }
 
 async function build() {
+  if (!existsSync(compiler)) {
+    process.stderr.write(
+      'raft-chaos was not built: the compiler is missing. Run `npm install --include=dev` in its clone.\n',
+    );
+    // `npm ci --omit=dev` may slim down a clone that is already built. Packing must still fail.
+    const isInstall = ['ci', 'install'].includes(process.env.npm_command);
+    process.exitCode = isInstall && existsSync(stampFile) ? 0 : 1;
+    return;
+  }
   rmSync(stampFile, { force: true });
 
   compile('tsconfig.build.json');
@@ -98,7 +109,7 @@ function listFiles(folder) {
  * The compiler writes its output despite type errors, so the build goes on and fails at its end.
  */
 function compile(project) {
-  const args = ['node_modules/typescript-native/bin/tsc', '--project', project];
+  const args = [compiler, '--project', project];
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
   if (status !== 0) {
     process.exitCode = status ?? 1;

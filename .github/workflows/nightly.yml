@@ -56,7 +56,7 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, package-manager-cache: false }
       - name: Run mutation tests
-        run: npm ci && npm run build && npm run mutants
+        run: npm ci && npm run mutants
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() }}
         with:
@@ -116,7 +116,7 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - name: Reproduce known bugs
-        run: npm ci && npm run build && npm run redis && rm -r docs/found/results && npm run verdicts -- found
+        run: npm ci && npm run redis && rm -r docs/found/results && npm run verdicts -- found
         env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() }}
@@ -139,7 +139,7 @@ jobs:
       - name: Install PostgreSQL, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Check the verdicts of correct and broken systems
-        run: npm ci && npm run build && npm run redis && npm run verdicts -- accuracy
+        run: npm ci && npm run redis && npm run verdicts -- accuracy
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ failure() }}
         with:
@@ -162,7 +162,7 @@ jobs:
       - name: Install the real databases, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql redis-server clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Compare programs with simulated ones
-        run: npm ci && npm run build && npm run redis && npm run verdicts -- packages
+        run: npm ci && npm run redis && npm run verdicts -- packages
 
   # Jobs, and faults in pods, on a real cluster of two nodes.
   kubernetes:
@@ -179,7 +179,7 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - name: Test on Kubernetes
-        run: npm ci && npm run build && sudo env "PATH=$PATH" test/kubernetes/run.sh
+        run: npm ci && sudo env "PATH=$PATH" test/kubernetes/run.sh
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ failure() }}
         with:

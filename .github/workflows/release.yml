@@ -73,7 +73,7 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, package-manager-cache: false }
       - name: Build the agent
-        run: npm ci && npm run build
+        run: npm ci
       - name: Log in to the container registry
         env: { TOKEN: "${{ github.token }}" }
         run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"

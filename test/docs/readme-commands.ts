@@ -21,7 +21,7 @@ export function stepsOf(path: string): Step[] {
 export const readme = stepsOf('README.md') as [main: Step, tests: Step, bug: Step, nightly: Step, install: Step];
 
 /** How the main command begins. The test command has done the same before any test runs. */
-export const preparation = 'npm install && npm run build && ';
+export const preparation = 'npm install && ';
 
 /** Runs a step, and compares its output with the sample, apart from numbers and line breaks. */
 export async function runStep({ script, sample }: Step, cwd: string, extra = {}): Promise<CommandResult> {

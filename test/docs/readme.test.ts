@@ -10,6 +10,7 @@ describe('the README', () => {
   it('has only commands that are tested', () => {
     expect(readme).toHaveLength(5);
     expect(pageAt('.ci/run').split('\n')).toContain(`.ci/as-user '${tests.script}'`);
+    expect(pageAt('.github/workflows/ci.yml')).toContain(`run: ${main.script}\n`);
     expect(main.script.startsWith(preparation)).toBe(true);
   });
 

@@ -80,7 +80,7 @@ interface Departures {
 export async function followTutorial(name: string, { environment, substitutions }: Departures = {}): Promise<void> {
   const { files, steps } = tutorialAt(name);
   await withDirectory(async (downloads) => {
-    await run({ script: `npm pack --silent --pack-destination '${downloads}'` }, root);
+    await run({ script: `npm pack --ignore-scripts --silent --pack-destination '${downloads}'` }, root);
     const replacements = Object.entries({ '/path/to': downloads, ...substitutions });
     const scripts = steps.map((step) => ('script' in step ? step.script : '')).join('');
     for (const [original] of replacements) {

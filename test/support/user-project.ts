@@ -13,7 +13,9 @@ export function userProject(folder: string, files: readonly string[]): string {
   const installed = join(project, 'node_modules/raft-chaos');
   mkdirSync(installed, { recursive: true });
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-  const packed = execFileSync('npm', ['pack', '--silent', '--pack-destination', folder], { cwd: root }).toString();
+  const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', folder], {
+    cwd: root,
+  }).toString();
   execFileSync('tar', ['-xf', join(folder, packed.trim()), '-C', installed, '--strip-components=1']);
   for (const file of files) {
     cpSync(join(root, file), join(project, file));
