@@ -53,6 +53,10 @@ export function withLoadScaledTimeout<T>(timeoutMs: number, promise: Promise<T>,
 
 /** The one-minute load average per CPU, clamped to the range from 1 to 10. */
 export function loadFactor(): number {
+  // Windows reports no load average. A late timeout does less harm than a spurious one.
+  if (process.platform === 'win32') {
+    return maxLoadFactor;
+  }
   const [load = 0] = loadavg();
   return Math.min(maxLoadFactor, Math.max(1, load / availableParallelism()));
 }
