@@ -3,11 +3,11 @@ import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { withPasteableCommands } from '../../../src/base/real/pasteable-commands.ts';
+import { chooseServers } from '../../../src/controller/spec/servers.ts';
 import { resolveLatest, updateLatest } from '../../../src/controller/store/latest.ts';
 import { Raft } from '../../../src/raft/index.ts';
-import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';
 import { simulatedSystem } from '../../../src/simulator/nodejs/simulated-system.ts';
-import { chooseServers } from '../../../src/controller/spec/servers.ts';
+import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';
 
 describe('on Windows', () => {
   const { platform } = process;
