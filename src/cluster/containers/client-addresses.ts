@@ -100,6 +100,10 @@ const probeIntervalMs = 20;
  * another machine may have the same address.
  */
 async function isReachable({ address, link }: ClientTarget): Promise<boolean> {
+  // On Windows, containers are in a virtual machine, and the probe would only time out.
+  if (process.platform === 'win32') {
+    return false;
+  }
   // Agents record probes by round number. Pick one far above those that the agents use among
   // themselves, so that their probes are not mistaken for this one.
   const round = randomInt(2 ** 32, 2 ** 47);
