@@ -16,7 +16,7 @@ export function chooseServers(
   nemeses: readonly NemesisSpec[],
   recorded: SystemSpec['servers'] = {},
 ): Pick<SystemSpec, 'servers'> {
-  // Simulated programs have POSIX paths. This comes first, so that nobody installs a server in vain.
+  // Simulated programs have POSIX paths. Refuse before asking anyone to install a server.
   if (hasSimulatedClients(system)) {
     refuseOnWindows(`simulating ${system.name}`, suggestBackend('docker', system));
   }
