@@ -43,7 +43,7 @@ describe('the example of docs/reference/workloads.md', () => {
 
   it('finds a planted bug', { tags: 'integration' }, async () => {
     const { anomalies } = await runAndCheck({ workload, bug: 'lost-update' });
-    expect(anomalies[0]?.kind).toBe('non-monotonic-read');
+    expect(anomalies[0]?.kind).toBe('out-of-bounds');
   });
 
   it('is named by its module in the command that reproduces the run', () => {
