@@ -152,11 +152,12 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   unsubscribe();
   recorder.close();
 
-  // The run would start again without the feature, and hide that this cluster is still there.
-  if (stopFailure !== null && lacksFeature(recorder, runFailure)) {
-    throw asChaosError(stopFailure, 'removing the cluster');
-  }
-  const firstFailure = recorder.failure ?? runFailure ?? collectFailure ?? searchFailure ?? moveFailure ?? stopFailure;
+  // A run that lacks a feature starts again, which must not hide a cluster that is still there.
+  const priorityFailure = lacksFeature(recorder, runFailure) ? stopFailure : null;
+  const firstFailure =
+    [recorder.failure, priorityFailure, runFailure, collectFailure, searchFailure, moveFailure, stopFailure].find(
+      Boolean,
+    ) ?? null;
   const harnessFailure =
     firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
   const { operations } = recorder;
