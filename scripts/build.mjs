@@ -56,9 +56,9 @@ async function build() {
     process.stderr.write(
       'raft-chaos was not built: the compiler is missing. Run `npm install --include=dev` in its clone.\n',
     );
-    // `npm ci --omit=dev` may slim down a clone that is already built. Packing must still fail.
-    const isInstall = ['ci', 'install'].includes(process.env.npm_command);
-    process.exitCode = isInstall && existsSync(stampFile) ? 0 : 1;
+    // `npm ci --omit=dev` may slim down a clone that is already built. Anything else fails, rather
+    // than pack or run an outdated build.
+    process.exitCode = process.env.npm_command === 'ci' && existsSync(stampFile) ? 0 : 1;
     return;
   }
   rmSync(stampFile, { force: true });

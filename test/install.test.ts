@@ -20,7 +20,7 @@ it('a git URL installs the command', { tags: 'slow' }, async () => {
       npm install --no-audit "git+file://$PWD/origin"
       node_modules/.bin/raft-chaos run --backend sim --nemesis partition --nodes 3 --seed 1`;
     expect(execFileSync('sh', ['-ec', script], { cwd: project, encoding: 'utf8' })).toMatch(
-      /^VALID.*npx raft-chaos run/ms,
+      /^VALID.*npx --no-install raft-chaos run/ms,
     );
   });
 });

@@ -34,9 +34,9 @@ function launcher(): string {
   if (process.versions['pnp'] !== undefined) {
     return 'yarn raft-chaos';
   }
-  // Unless the project has the package, npx would download whatever the registry has by that name.
+  // Pasted in another folder, plain npx would download whatever the registry has by that name.
   if (tryRealpath('node_modules/raft-chaos/dist/cli/main.js') === program) {
-    return 'npx raft-chaos';
+    return 'npx --no-install raft-chaos';
   }
   const path = relative(process.cwd(), program);
   return `node ${shellQuote((path.startsWith('..') ? program : path).replaceAll(sep, '/'))}`;
