@@ -1,3 +1,5 @@
+// @module-tag slow
+
 // What the `prepare` script does for those who install from the sources.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -11,7 +13,7 @@ function copySources(folder: string): void {
   });
 }
 
-it('a git URL installs the command', { tags: 'slow' }, async () => {
+it('a git URL installs the command', async () => {
   await withDirectory(async (project) => {
     writeFiles(project, { 'package.json': '{}' });
     copySources(join(project, 'origin'));
@@ -25,7 +27,7 @@ it('a git URL installs the command', { tags: 'slow' }, async () => {
   });
 });
 
-it('a clone without its compiler is not packed', { tags: 'slow' }, async () => {
+it('a clone without its compiler is not packed', async () => {
   await withDirectory(async (clone) => {
     copySources(clone);
     const { status, stderr } = spawnSync('npm', ['pack'], { cwd: clone, encoding: 'utf8' });

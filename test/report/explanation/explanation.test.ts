@@ -599,7 +599,8 @@ describe('of a simulated run', () => {
   });
   afterAll(() => rmSync(runsDirectory, { recursive: true }));
 
-  testExplanations(quick);
+  testExplanations(quick.slice(0, 2));
+  testExplanations(quick.slice(2), { tags: 'integration' });
   testExplanations(slow, { tags: 'slow' });
 
   it.each(causes)(
