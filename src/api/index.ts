@@ -2,7 +2,7 @@
 // files that merely define a system do not need it. call.ts passes each call to worker.ts.
 
 import { ChaosError } from '../base/errors.ts';
-import { resolveLatest } from '../controller/store/latest.ts';
+import { resolveLatest } from '../base/real/latest-run.ts';
 import { adaptForTestRunner, type CallControls, callWorker, captureCallerStack } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check/check.ts';

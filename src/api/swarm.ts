@@ -3,12 +3,12 @@
 
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
+import { updateLatest } from '../base/real/latest-run.ts';
 import type { OutcomeCounts } from '../checker/verdict.ts';
 import { type RunRequest, scenariosNeedingOwnLoad } from '../controller/spec/resolve.ts';
 import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
-import { updateLatest } from '../controller/store/latest.ts';
 import { readOriginal } from '../controller/store/replay.ts';
 import { readRunHistory } from '../controller/store/run-folder.ts';
 import type { SimulationPool } from '../search/pool.ts';

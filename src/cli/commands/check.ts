@@ -6,7 +6,7 @@ import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
 import type { ApiEvent } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';
-import { resolveLatest } from '../../controller/store/latest.ts';
+import { resolveLatest } from '../../base/real/latest-run.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { headlineOf, printReportPath, printResults } from '../print-verdict.ts';

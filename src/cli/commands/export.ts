@@ -6,7 +6,7 @@ import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { escapeControlLines } from '../../base/escape.ts';
 import { parseOptions } from '../../base/options.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
-import { resolveLatest } from '../../controller/store/latest.ts';
+import { resolveLatest } from '../../base/real/latest-run.ts';
 import { readRunHistory } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';

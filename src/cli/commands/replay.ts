@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type ReplayOptions, replayOptions } from '../../api/options.ts';
 import { type ReplayResult, replayRun } from '../../api/replay.ts';
-import { resolveLatest } from '../../controller/store/latest.ts';
+import { resolveLatest } from '../../base/real/latest-run.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';

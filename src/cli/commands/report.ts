@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { resolveLatest } from '../../base/real/latest-run.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
-import { resolveLatest } from '../../controller/store/latest.ts';
 import {
   readResults,
   readRunHistory,

@@ -9,6 +9,7 @@ import { join, relative, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
+import { updateLatest } from '../../base/real/latest-run.ts';
 import { redact, redactData } from '../../base/secrets/secrets.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
@@ -39,7 +40,6 @@ import type { RunSpec } from '../spec/run-spec.ts';
 import { describeNodes } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { versions } from '../versions.ts';
-import { updateLatest } from './latest.ts';
 import { moveRedacted } from './redacted-files.ts';
 import {
   createRunFolder,

@@ -2,9 +2,9 @@
 import { existsSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { resolveLatest, updateLatest } from '../../../src/base/real/latest-run.ts';
 import { withPasteableCommands } from '../../../src/base/real/pasteable-commands.ts';
 import { chooseServers } from '../../../src/controller/spec/servers.ts';
-import { resolveLatest, updateLatest } from '../../../src/controller/store/latest.ts';
 import { Raft } from '../../../src/raft/index.ts';
 import { simulatedSystem } from '../../../src/simulator/nodejs/simulated-system.ts';
 import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { updateLatest } from '../../../src/controller/store/latest.ts';
+import { updateLatest } from '../../../src/base/real/latest-run.ts';
 import { createRunFolder, removeIfEmpty } from '../../../src/controller/store/run-folder.ts';
 
 let runs: string;

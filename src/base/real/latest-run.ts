@@ -4,8 +4,8 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, lstatSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { ChaosError, writeError } from '../../base/errors.ts';
-import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
+import { ChaosError, writeError } from '../errors.ts';
+import { listDirectory, replaceFile, resolveFile } from './folder-files.ts';
 
 const pointerFile = 'latest-run.txt';
 const maxPointerBytes = 1024;
