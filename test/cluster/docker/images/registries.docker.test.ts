@@ -115,21 +115,6 @@ describe.runIf(hasDocker)('with a private registry', () => {
     await expect(imageFrom('127.0.0.1:1/image')).rejects.toThrow(/refused.*docker-credential-uninstalled/);
   });
 
-  it('builds a Dockerfile again when only its base image has changed', () =>
-    withDirectory(async (folder) => {
-      const base = `test-base:${newRunId()}`;
-      removeAfterTest(base);
-      writeFiles(folder, { Dockerfile: `FROM ${base}\nCOPY app /`, app: '' });
-      const source = { dockerfile: join(folder, 'Dockerfile'), context: { app: join(folder, 'app') } };
-
-      for (const version of ['old', 'new']) {
-        const text = `FROM scratch\nCOPY Dockerfile /\nLABEL version=${version}`;
-        await buildArchive(docker, contextArchive(new Map([['Dockerfile', { text }]])), { t: base });
-        const image = await imageFrom(source);
-        expect((await docker.getImage(image!.reference).inspect()).Config.Labels).toMatchObject({ version });
-      }
-    }));
-
   it('gives the proxies to generated Dockerfiles', async () => {
     await imageFrom({ files: {}, run: ['test "$FTP_PROXY" = proxy.test'] });
   });
@@ -143,6 +128,21 @@ describe.runIf(hasDocker)('with a private registry', () => {
         COPY app /files
         RUN test "$ftp_proxy $(ls /files)" = "proxy.test kept"`);
     });
+
+    it('is built again when only its base image has changed', () =>
+      withDirectory(async (folder) => {
+        const base = `test-base:${newRunId()}`;
+        removeAfterTest(base);
+        writeFiles(folder, { Dockerfile: `FROM ${base}\nCOPY app /`, app: '' });
+        const source = { dockerfile: join(folder, 'Dockerfile'), context: { app: join(folder, 'app') } };
+
+        for (const version of ['old', 'new']) {
+          const text = `FROM scratch\nCOPY Dockerfile /\nLABEL version=${version}`;
+          await buildArchive(docker, contextArchive(new Map([['Dockerfile', { text }]])), { t: base });
+          const image = await imageFrom(source);
+          expect((await docker.getImage(image!.reference).inspect()).Config.Labels).toMatchObject({ version });
+        }
+      }));
 
     it('is for DOCKER_DEFAULT_PLATFORM', async () => {
       const image = await build('FROM scratch\nCOPY app /', { ...process.env, DOCKER_DEFAULT_PLATFORM: 'linux/s390x' });
