@@ -74,10 +74,11 @@ function projectOf({ path, tiers }: TestFile, tier: Tier | undefined) {
   if (tier === undefined && pure.test(path) && tiers.every((used) => used === 'quick')) {
     return 'pure';
   }
-  // Quick files share processes, because loading the harness takes longer than they do. But a
-  // search of the model checker reserves a gigabyte that is given back late, and a process that
-  // holds many can start no others. So the tests that both search and fork get their own.
-  if (tier !== 'quick' || path.startsWith('test/cli/commands/model-')) {
+  // Files with quick tests share processes, because loading the harness takes longer than they do.
+  // But a search of the model checker reserves a gigabyte that is given back late, and a process
+  // that holds many can start no others. So the tests that both search and fork get their own.
+  const isShared = tiers.includes('quick') && (tier === 'quick' || tier === 'integration');
+  if (!isShared || path.startsWith('test/cli/commands/model-')) {
     return 'isolated';
   }
   return path.startsWith('test/model/') ? 'model' : 'local';
