@@ -52,11 +52,12 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
       expect(JSON.parse(stdout).shrunk.run.valid).toBe(false);
     }));
 
-  it('stay out of nightly runs and issues, and the failure is retested', () =>
+  it('stay out of nightly runs and issues, and the failure is retested', { tags: 'slow' }, () =>
     withLeakyProject('sim', async (project) => {
       expect(await failingNightlyRun(project, 130)).toMatch(/"shrunk": ?"runs/);
       expect(await failingNightlyRun(project, 40)).toMatch(/"test": ?"known failure/);
-    }));
+    }),
+  );
 
   it("stay out of a Job's manifest, which refers to a Secret", () =>
     withLeakyProject('sim', async ({ cli }) => {

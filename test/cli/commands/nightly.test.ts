@@ -134,7 +134,7 @@ describe('raft-chaos nightly', { tags: 'integration' }, () => {
     expect(knownFailures).toMatch(/raft-chaos run .*--backend sim .*--nodes 3/);
   });
 
-  it('resumes after SIGINT and SIGKILL, with the same findings as an uninterrupted run', async () => {
+  it('resumes after SIGINT and SIGKILL, with the same findings as an uninterrupted run', { tags: 'slow' }, async () => {
     const interrupted = start(argsOf('resumable', 'nightly'));
     await interrupted.waitForStderr(' invalid');
     interrupted.kill('SIGINT');
