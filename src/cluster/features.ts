@@ -1,4 +1,4 @@
-// What some faults need, and a machine or an image may lack. A cluster of containers tries the
+// Faults need features that a machine or an image may lack. A cluster of containers tries the
 // features of its run's faults while it starts, and rejects with one of these error codes.
 
 import type { ChaosError } from '../base/errors.ts';

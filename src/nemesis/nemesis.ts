@@ -200,7 +200,7 @@ export interface NemesisKind {
   readonly needsDiskFaults?: true;
   /** Whether the nemesis sets breakpoints, for which Docker also intercepts the nodes' output. */
   usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
-  /** What else it needs in containers, and a machine may lack. */
+  /** Further features that it needs, and a machine may lack. */
   features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
   /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */
   readonly wipesNodes?: true;

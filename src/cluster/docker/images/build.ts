@@ -19,7 +19,7 @@ export interface Build {
   readonly dockerfile?: string | undefined;
   readonly buildArgs: Readonly<Record<string, string>>;
   readonly platform?: string | undefined;
-  /** What to do about a failure whose cause is not a well-known one. */
+  /** The remedy for a failure whose cause is not a well-known one. */
   readonly remedy: string;
 }
 
