@@ -16,6 +16,7 @@ export { UsageError } from './base/errors.ts';
 export type { WatchEvent, WatchResponse } from './checker/log/watch.ts';
 export type { Breakpoint } from './cluster/breakpoints.ts';
 export { type Config, defineConfig } from './config.ts';
+export type { OperationTraits } from './history/operation-traits.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
 export type { NightlyResult } from './nightly/finalize.ts';
 export { type CallOptions, nightly } from './nightly/index.ts';

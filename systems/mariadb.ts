@@ -67,7 +67,7 @@ export default defineSystem({
             throw error;
           }
           await client.query('ROLLBACK');
-          throw new Refused((error as Error).message);
+          throw new Refused((error as Error).message, 'conflict');
         }
       };
       return { transact, close: () => client.end() };

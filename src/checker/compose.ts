@@ -5,6 +5,7 @@ import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { getOrCreate } from '../base/multimap.ts';
 import type { Operation } from '../history/operation.ts';
+import { traitsOf } from '../history/operation-traits.ts';
 import { isSizeLimitError } from './budget.ts';
 import { validateResult } from './result-shape.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult, mergeValidity, type Validity } from './verdict.ts';
@@ -101,6 +102,9 @@ export function independently(checker: Checker): Checker {
     if (parts.size === 0) {
       return checkSafely(() => checker(history));
     }
+    const traits = traitsOf(history);
+    const isAcknowledgement = (operation: Operation): boolean =>
+      operation.process !== 'nemesis' && operation.type === 'ok' && !traits.isRead(operation);
     const results = [...parts].map(([key, part]) => ({
       key,
       result: checkSafely(() => checker(part)),
@@ -108,10 +112,6 @@ export function independently(checker: Checker): Checker {
     }));
     return mergeKeyResults(results);
   };
-}
-
-function isAcknowledgement({ process, type, f }: Operation): boolean {
-  return process !== 'nemesis' && type === 'ok' && f !== 'read';
 }
 
 type Key = string | number;

@@ -8,11 +8,10 @@ import { formatDuration, formatElapsed, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
+import { isServed, isUnsent, type TraitTable, traitsOf } from '../history/operation-traits.ts';
 import { describeOutcomes } from './figures.ts';
 import { describeEffect, diskLossesOf, extractFaults } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
-import { isUnsent } from './health/unsent.ts';
-import { isLocal, isNormalResult } from './overview.ts';
 import { type FaultRecord, formatList, type HardCaseRecord } from './verdict.ts';
 
 /** Times are in nanoseconds since the start of the run. */
@@ -59,7 +58,7 @@ interface Group {
 type Reaction = HarnessEvent<'reaction'>;
 
 /** Returns the episodes of a run's history, or of a tail of it, in the order of their start. */
-export function findEpisodes(history: readonly Operation[]): Episode[] {
+export function findEpisodes(history: readonly Operation[], traits = traitsOf(history)): Episode[] {
   const events = history.filter(({ process }) => process === 'nemesis');
   // Without an invocation, the remains of earlier faults would be read as those of Jepsen.
   const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
@@ -87,7 +86,7 @@ export function findEpisodes(history: readonly Operation[]): Episode[] {
     const isFailover = hitsLeader(first) && first.leavesQuorum === true && isUndisturbed;
 
     const operations = between(history, startNs, endNs);
-    const clients = clientsView(operations);
+    const clients = clientsView(operations, traits);
     const injection = operations.find(({ index }) => index === first.operations[0]);
     return {
       index: first.operations[0] ?? 0,
@@ -172,13 +171,13 @@ interface ClientsView {
   readonly stallNs: number;
 }
 
-function clientsView(operations: readonly Operation[]): ClientsView {
+function clientsView(operations: readonly Operation[], traits: TraitTable): ClientsView {
   const counts = { ok: 0, fail: 0, info: 0 };
   let stallNs = 0;
   let waitingSinceNs: number | null = null;
   for (const operation of operations) {
     const { process, type, time = 0 } = operation;
-    if (process === 'nemesis' || isLocal(operation) || isUnsent(operation)) {
+    if (process === 'nemesis' || traits.isLocal(operation) || isUnsent(operation)) {
       continue;
     }
     stallNs = Math.max(stallNs, time - (waitingSinceNs ?? time));
@@ -187,7 +186,7 @@ function clientsView(operations: readonly Operation[]): ClientsView {
       continue;
     }
     counts[type]++;
-    if (type === 'ok' || (type === 'fail' && isNormalResult(operation))) {
+    if (isServed(traits.outcomeOf(operation))) {
       waitingSinceNs = null;
     }
   }

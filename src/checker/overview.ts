@@ -3,31 +3,18 @@ import { quantile } from '../base/quantile.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { isEvent, isEventEnd } from '../history/events.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
+import { importedTraits, isServed, isUnsent, TraitTable } from '../history/operation-traits.ts';
 import { extractFaults } from './health/faults.ts';
 import { longWaitNs, type RequestTimes } from './health/outages.ts';
-import { isUnsent } from './health/unsent.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { TimeList } from './time-list.ts';
 import type { FaultRecord, HistoryStats, OutcomeCounts } from './verdict.ts';
-
-/**
- * The names of operations that a node serves locally, without contacting other nodes. Their success
- * says nothing about the system as a whole. They are never redirected, because they depend on the
- * state of that node or its client.
- */
-const localOperations: ReadonlySet<string> = new Set(['deliveries', 'assign', 'seek', 'poll', 'watch', 'events']);
 
 /**
  * The names of operations that add something durable, such as an element or a message. An
  * acknowledged addition that later goes missing is `lost`.
  */
 const additiveOperations: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'request', 'send', 'write'];
-
-/**
- * Error codes that a working system uses to report a normal result, such as an empty queue. An
- * operation that fails with any other error counts as refused.
- */
-const normalResultCodes: readonly string[] = ['cas-mismatch', 'held', 'empty'];
 
 /** An operation that had no effect, according to its client. */
 interface Refusal {
@@ -38,22 +25,6 @@ interface Refusal {
   readonly name: string;
   readonly node: string | undefined;
   readonly error: OperationError;
-}
-
-/** Whether a node serves the operation locally, without contacting other nodes. */
-export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
-  return localOperations.has(f);
-}
-
-/**
- * Whether a failure is the answer of a working system. Other tools record a held lock or an empty
- * queue as a failure without an error.
- */
-export function isNormalResult({ f, error }: Operation): boolean {
-  if (!error) {
-    return ['acquire', 'dequeue', 'cas'].includes(f);
-  }
-  return normalResultCodes.includes(error.code) || error.code === 'declined';
 }
 
 function countWrites({ f, value }: Operation): number {
@@ -138,6 +109,7 @@ export class Overview {
    */
   readonly #pendingTallies = new Map<Operation['process'], readonly SuccessTally[]>();
 
+  #traits = importedTraits;
   #completed = 0;
   /**
    * The index of the operation that marks all faults as healed. Infinity until that operation has
@@ -171,6 +143,9 @@ export class Overview {
   }
 
   #addNemesisOperation(operation: Operation): void {
+    if (isEventEnd(operation, 'operation-traits')) {
+      this.#traits = TraitTable.fromEventValue(operation.value);
+    }
     if (isEvent(operation, 'recovery')) {
       this.#healedIndex = Math.min(this.#healedIndex, operation.index);
     }
@@ -229,26 +204,28 @@ export class Overview {
       this.#latenciesNs.push(Math.max(0, time - invocation.time));
     }
 
-    if (this.#hasRestarted || isLocal(invocation) || isUnsent(completion)) {
+    if (this.#hasRestarted || this.#traits.isLocal(invocation) || isUnsent(completion)) {
       return;
     }
     this.requests.began.push(invocation.time);
     this.requests.ended.push(time);
-    const isServed = type === 'ok' || (type === 'fail' && isNormalResult(completion));
-    if (isServed) {
+    const wasServed = isServed(this.#traits.outcomeOf(completion));
+    if (wasServed) {
       this.requests.served.push(time);
     }
-    if (!isServed || time - invocation.time >= longWaitNs) {
+    if (!wasServed || time - invocation.time >= longWaitNs) {
       this.requests.unserved.push(invocation.time);
     }
   }
 
   #recordFailure(completion: Operation): void {
     const { index, f, node, error } = completion;
-    if (isNormalResult(completion) || f === 'cas') {
+    if (this.#traits.outcomeOf(completion) === 'declined') {
       this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
     }
-    if (error === undefined || normalResultCodes.includes(error.code)) {
+    // A failed comparison is a result, whereas a client may be wrong about an abort.
+    const { access, declines = [] } = this.#traits.of(completion);
+    if (error === undefined || (access !== 'transaction' && declines.includes(error.code))) {
       return;
     }
     this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation #${index}`, node, error });
@@ -261,7 +238,7 @@ export class Overview {
     if (this.#isUnderLoad(operation)) {
       this.attempted++;
     }
-    if (this.#activeFaults.length > 0 && !isLocal(operation)) {
+    if (this.#activeFaults.length > 0 && !this.#traits.isLocal(operation)) {
       this.#beginDuringFaults(operation);
     }
   }
@@ -342,7 +319,7 @@ export class Overview {
   }
 
   #isUnderLoad(invocation: Operation): boolean {
-    return invocation.index < this.#healedIndex && !isLocal(invocation);
+    return invocation.index < this.#healedIndex && !this.#traits.isLocal(invocation);
   }
 
   /** Corrects the counts of `#begin`, which assumed a call that was sent and never completes. */

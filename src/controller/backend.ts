@@ -43,7 +43,7 @@ export async function createCluster(
 ): Promise<Cluster> {
   if (spec.backend === 'sim') {
     const { createSimulation } = await import('./simulation.ts');
-    return createSimulation(spec, { system: definitions.system, traced: true });
+    return createSimulation(spec, { ...definitions, traced: true });
   }
 
   const { nodes, seed, kubernetes } = spec;

@@ -1,6 +1,7 @@
 import { type Episode, findEpisodes } from '../checker/episodes.ts';
 import { isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
+import { traitsOf } from '../history/operation-traits.ts';
 
 /** A fault or a hard case, and what the cluster did. Times are in nanoseconds. */
 export type EndedEpisode = Pick<Episode, 'startNs' | 'title' | 'outcome' | 'stallNs'>;
@@ -19,7 +20,7 @@ export class EpisodeFeed {
     const hardCase = tail.findLast((operation) => isEvent(operation, 'hard-case'));
     const openIndex = hardCase?.type === 'invoke' ? hardCase.index : history.length;
 
-    const episodes = findEpisodes(tail);
+    const episodes = findEpisodes(tail, traitsOf(history));
     const ended = episodes.filter(({ index, endNs }) => isComplete || (endNs < nowNs && index < openIndex));
     const fresh = ended.filter(({ index }) => !this.#taken.has(index));
     for (const { index } of fresh) {

@@ -7,7 +7,9 @@ import type { ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { type SeekableRandom, seekableRandom } from '../base/random.ts';
 import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
+import { recordEvent } from '../history/events.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
+import { TraitTable } from '../history/operation-traits.ts';
 import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
 import { StepFeed } from '../nemesis/steps.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
@@ -36,6 +38,7 @@ export class Run {
   readonly ending: ScriptEnding;
 
   readonly workloadDefinition: Workload;
+  readonly traits: TraitTable;
   readonly workload: WorkloadRun;
   /** Rejects if the workload's own code throws. It never resolves. */
   readonly workloadFailure: Promise<never>;
@@ -43,7 +46,7 @@ export class Run {
 
   readonly machine: LoadMonitor;
   readonly crashes: CrashMonitor;
-  readonly successes = new SuccessMonitor();
+  readonly successes: SuccessMonitor;
   readonly steps: StepFeed;
   readonly replicas: ReplicaMonitor;
   readonly writes: ReturnType<typeof createWriteMonitor>;
@@ -71,14 +74,17 @@ export class Run {
     this.interrupt = context.interrupt;
     this.random = context.random ?? seekableRandom(options.seed);
     this.ending = options.script?.ending ?? fullEnding;
+    this.workloadDefinition = workloadOf(options, context.definitions);
+    this.traits = new TraitTable(this.workloadDefinition.traits);
 
     const { failoverMs } = options.system;
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
+    this.successes = new SuccessMonitor(this.traits);
     this.steps = new StepFeed(cluster);
     this.replicas = new ReplicaMonitor(cluster, this.record);
-    this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs);
-    this.failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs);
+    this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs, this.traits);
+    this.failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs, this.traits);
 
     this.workloadFailure = cluster.clock.promise<never>((_, reject) => {
       this.#rejectWorkload = reject;
@@ -87,7 +93,6 @@ export class Run {
     this.workloadFailure.catch(() => {});
 
     const bursts = new Bursts(this.random.fork('workload'));
-    this.workloadDefinition = workloadOf(options, context.definitions);
     this.workload = this.#startWorkload(bursts.random);
     this.clients = this.#createClients(bursts);
   }
@@ -135,6 +140,7 @@ export class Run {
 
     const early = this.#earlyOperations ?? [];
     this.#earlyOperations = null;
+    recordEvent(this.record, 'operation-traits', this.traits.toEventValue());
     for (const operation of early) {
       this.record(operation);
     }
@@ -178,6 +184,7 @@ export class Run {
       random: this.random.fork('clients'),
       record: this.record,
       workload: this.workload,
+      traits: this.traits,
       bursts,
       openClient: (node, hasLongTimeout) => this.#openClient(node, hasLongTimeout ? longTimeoutMs : shortTimeoutMs),
       describeNodes: () => cluster.plan.nodes,

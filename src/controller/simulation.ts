@@ -22,16 +22,13 @@ import { hangTimeoutMsOf } from './phases/hangs.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
-import { type Definitions, systemOf } from './spec/definitions.ts';
+import { type Definitions, systemOf, workloadOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
-
-/** A request of these workloads may wait for what another client does. */
-const blockingWorkloads = ['lock', 'lock-set', 'queue', 'log', 'watch'];
 
 /** Creates the simulated cluster for a run. */
 export function createSimulation(
   options: RunSpec,
-  { system, traced }: Pick<SimOptions, 'traced'> & Pick<Definitions, 'system'>,
+  { system, workload, traced }: Pick<SimOptions, 'traced'> & Pick<Definitions, 'system' | 'workload'>,
 ): SimCluster {
   const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
   const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
@@ -50,7 +47,7 @@ export function createSimulation(
     watched,
     timeoutMs,
     opTimeoutMs: options.opTimeoutMs[0],
-    mayBlock: blockingWorkloads.includes(options.workload.name),
+    mayBlock: Object.values(workloadOf(options, { workload }).traits ?? {}).some(({ mayBlock }) => mayBlock),
     linkLatency: uniform(link),
     syncLatency: uniform(sync),
     readLatency: uniform(read),
@@ -122,7 +119,7 @@ async function simulate(
   readonly unredacted: readonly Operation[];
   readonly serverErrors: ServerErrors;
 }> {
-  const cluster = createSimulation(options, { system: definitions.system, traced: false });
+  const cluster = createSimulation(options, { ...definitions, traced: false });
   const { clock } = cluster;
   prepare?.(cluster);
 

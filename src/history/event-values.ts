@@ -19,6 +19,15 @@ function asReported<T>() {
 const strings = v.array(v.string());
 const numbersByName = v.record(v.string(), v.number());
 
+export const operationTraits = v.object({
+  f: v.string(),
+  access: v.optional(v.picklist(['read', 'write', 'transaction'])),
+  local: v.optional(v.boolean()),
+  mayBlock: v.optional(v.boolean()),
+  releasedBy: v.optional(v.string()),
+  declines: v.optional(strings),
+});
+
 const exitCause = v.picklist([
   // It exited or crashed on its own.
   'itself',

@@ -2,7 +2,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { tryParseJson } from '../base/value-checks.ts';
-import { notSentCode } from '../checker/health/unsent.ts';
+import { notSentCode } from '../history/operation-traits.ts';
 import type { ClusterInfo } from './cluster-info.ts';
 import type { ClientFactory } from './definition.ts';
 import { clientExitedCode, NotLeader, Refused, startingClients, type TestedNode } from './tested-node.ts';

@@ -1,7 +1,7 @@
-import { isLocal } from '../checker/overview.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
+import { importedTraits } from '../history/operation-traits.ts';
 
 /**
  * The anomaly to explain. For the diagram of the whole run, `anomaly` is blank. Times are in
@@ -100,9 +100,6 @@ export interface Explanation {
 }
 
 /** Whether an operation is read-only. */
-export function isRead({ f, value }: Operation): boolean {
-  if (f === 'read' || f === 'read-end' || isLocal({ f })) {
-    return true;
-  }
-  return f === 'txn' && Array.isArray(value) && value.every((part) => Array.isArray(part) && part[0] === 'r');
+export function isRead(operation: Operation): boolean {
+  return importedTraits.isRead(operation);
 }

@@ -322,7 +322,8 @@ export class Refused extends Error {
   /**
    * A stable name by which reports group errors, such as `serialization-failure`. Use the special
    * code `declined` when a healthy system refuses for a legitimate reason, such as insufficient
-   * funds. Such a refusal is not taken as a sign that the system is unavailable.
+   * funds, and `conflict` when a concurrent operation has won. Such a refusal is not taken as a
+   * sign that the system is unavailable.
    */
   readonly code: string;
 

@@ -11,6 +11,7 @@ import {
   simpleName,
   stringArray,
 } from '../base/schemas.ts';
+import type { OperationTraits } from '../history/operation-traits.ts';
 import type { Workload } from './workload.ts';
 
 /**
@@ -18,7 +19,8 @@ import type { Workload } from './workload.ts';
  * problem in the definition.
  */
 export function defineWorkload<Client extends object>(workload: Workload<Client>): Workload<Client> {
-  const problems = findProblems(workloadSchema, workload);
+  const shapeProblems = findProblems(workloadSchema, workload);
+  const problems = shapeProblems.length > 0 ? shapeProblems : findTraitProblems(workload);
   if (problems.length === 0) {
     return workload;
   }
@@ -26,6 +28,30 @@ export function defineWorkload<Client extends object>(workload: Workload<Client>
     remedy: 'See docs/reference/workloads.md for an example.',
   });
 }
+
+function findTraitProblems({ operations, traits = {} }: Workload): string[] {
+  const names = Object.keys(operations);
+  const expected = `one of the operations (${names.join(', ')})`;
+  return Object.entries(traits).flatMap(([f, { mayBlock, releasedBy }]) => {
+    if (!names.includes(f)) {
+      return `traits.${f} is not ${expected}`;
+    }
+    if (releasedBy !== undefined && !names.includes(releasedBy)) {
+      return `traits.${f}.releasedBy must be ${expected}`;
+    }
+    return releasedBy !== undefined && !mayBlock ? `traits.${f}.releasedBy requires mayBlock: true` : [];
+  });
+}
+
+const flag = v.optional(v.boolean('true or false'));
+
+const traitsSchema = objectOf<OperationTraits>({
+  access: v.optional(v.picklist(['read', 'write', 'transaction'], "'read', 'write' or 'transaction'")),
+  local: flag,
+  mayBlock: flag,
+  releasedBy: v.optional(nonEmptyString),
+  declines: v.optional(stringArray),
+});
 
 const workloadSchema = objectOf<Workload>({
   name: simpleName,
@@ -36,8 +62,9 @@ const workloadSchema = objectOf<Workload>({
   ),
   start: aFunction,
   operations: functionsByName,
+  traits: v.optional(dictionary(traitsSchema, 'an object of traits by operation name')),
   guarantees: v.optional(stringArray),
   optionalGuarantees: v.optional(stringArray),
-  converges: v.optional(v.boolean('true or false')),
+  converges: flag,
   checkers: functionsByName,
 });

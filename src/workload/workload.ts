@@ -13,6 +13,7 @@ import type { Random } from '../base/random.ts';
 import type { Budget } from '../checker/budget.ts';
 import type { CheckerResult } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
+import type { OperationTraits } from '../history/operation-traits.ts';
 import type { Completion, Invocation } from '../system/tested-node.ts';
 
 /**
@@ -40,6 +41,11 @@ export interface Workload<Client extends object = object> {
   start(context: WorkloadContext): WorkloadRun;
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
   readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
+  /**
+   * What the operations are, keyed by name. One that is not listed is a write that must not block,
+   * whatever its name.
+   */
+  readonly traits?: Readonly<Record<string, OperationTraits>>;
   /**
    * Consistency levels that systems can guarantee, such as `linearizable`. The first one is the
    * default.

@@ -15,7 +15,7 @@ const definiteErrors = new Map<unknown, string>([
   [20, 'key-does-not-exist'],
   [21, 'key-already-exists'],
   [22, 'precondition-failed'],
-  [30, 'txn-conflict'],
+  [30, 'conflict'],
 ]);
 
 /**

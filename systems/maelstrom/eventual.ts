@@ -47,6 +47,7 @@ function eventualWorkload({ empty, nextValue, ...fields }: DataType) {
       const read = () => ({ f: 'read' });
       return { next: mix([1, add], [1, read]), probe: add, finalReads: (nodes) => readAt(nodes, read()) };
     },
+    traits: { read: { access: 'read' } },
     operations: {
       add: async (client, value: number) => void (await client.add(value)),
       read: async (client) => {

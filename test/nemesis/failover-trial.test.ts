@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { createFailoverTest } from '../../src/controller/monitors/failover-monitor.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
+import { importedTraits } from '../../src/history/operation-traits.ts';
 import { faultWindows } from '../../src/nemesis/fault-windows.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { scheduleNemesis } from '../../src/nemesis/rounds.ts';
@@ -17,7 +18,7 @@ async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPerio
   await cluster.drive(cluster.start());
   const { clock, nodes } = cluster;
   const beginNs = clock.nowNs();
-  const trial = createFailoverTest(clock, 10_000);
+  const trial = createFailoverTest(clock, 10_000, importedTraits);
   const faults: { [f: string]: number } = {};
   const record: FaultDeps['record'] = ({ type, f }) => {
     if (type === 'invoke') {
@@ -75,7 +76,11 @@ it.each([
 
 it('clients count as served only if every kind of operation has succeeded recently', async () => {
   let nowNs = 1;
-  const trial = createFailoverTest({ nowNs: () => nowNs } as Parameters<typeof createFailoverTest>[0], 1000);
+  const trial = createFailoverTest(
+    { nowNs: () => nowNs } as Parameters<typeof createFailoverTest>[0],
+    1000,
+    importedTraits,
+  );
   const request = (process: number, f: string, type: 'ok' | 'fail' | 'info') => {
     trial.observe({ process, type: 'invoke', f, node: 'n2' });
     trial.observe({ process, type, f, node: 'n2' });

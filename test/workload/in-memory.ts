@@ -7,6 +7,7 @@ import { Bursts } from '../../src/controller/clients/bursts.ts';
 import { Clients } from '../../src/controller/clients/clients.ts';
 import { beginEvent, endEvent } from '../../src/history/events.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
+import { TraitTable } from '../../src/history/operation-traits.ts';
 import { type VirtualClock, virtualClock } from '../../src/simulator/world/clock.ts';
 import { finishWorkload } from '../../src/workload/final-reads.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
@@ -55,6 +56,7 @@ export async function runInMemory<Typed extends object>(
       random: random.fork('clients'),
       record,
       workload: run,
+      traits: new TraitTable(workload.traits),
       bursts,
       describeNodes: () => [],
       openClient: (node) => typedClient(workload, { clock, node, timeoutMs: 500, open: () => openTyped(node) }),

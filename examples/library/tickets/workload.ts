@@ -71,5 +71,6 @@ export default defineWorkload<TicketClient>({
     take: (client, request: TicketRequest) => client.take(request),
     count: (client) => client.count(),
   },
+  traits: { count: { access: 'read' } },
   checkers: { tickets: everyTicketOnce },
 });

@@ -54,5 +54,6 @@ export default defineWorkload<LeaderClient>({
     return { next: query, probe: query, finalReads: (nodes) => readAt(nodes, query()) };
   },
   operations: { isLeader: (client) => client.isLeader() },
+  traits: { isLeader: { access: 'read' } },
   checkers: { 'one-leader': oneLeader },
 });

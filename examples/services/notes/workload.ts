@@ -37,5 +37,6 @@ export default defineWorkload<NotesClient>({
     return { next: mix([9, save], [1, read]), probe: save, finalReads: (nodes) => readAt(nodes, read()) };
   },
   operations: { save: (client, note: string) => client.save(note), read: (client) => client.read() },
+  traits: { read: { access: 'read' } },
   checkers: { 'whole-notes': intactNotes },
 });

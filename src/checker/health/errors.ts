@@ -41,9 +41,6 @@ export const optionalFailoverMs = 3000;
  */
 const maxStaleConnections = 10;
 
-/** The operations that may rightly wait for another client. */
-export const blockingOperations = ['acquire', 'dequeue', 'poll', 'watch'];
-
 /** Queues grow gradually, so successes take this share of the timeout before any exceeds it. */
 const slowRatio = 0.25;
 
@@ -108,8 +105,8 @@ function maxStartNs({ kind, message }: FailedRequest, recoveryNs: number): numbe
 }
 
 function isExplained(failure: FailedRequest, run: ServiceRun): boolean {
-  const { kind, message, invocation, beginNs, endNs } = failure;
-  const isWaiting = kind === 'timeout' && blockingOperations.includes(invocation.f);
+  const { kind, message, mayBlock, beginNs, endNs } = failure;
+  const isWaiting = kind === 'timeout' && mayBlock;
   if (kind === 'other' || isWaiting || message.includes(idleConnectionNote)) {
     return true;
   }

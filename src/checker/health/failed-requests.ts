@@ -3,8 +3,8 @@
 
 import { formatCount } from '../../base/format.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
+import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
 import { abbreviate, type ErrorGroup } from '../verdict.ts';
-import { declinedCodes } from './progress.ts';
 
 /** Ends the message of a refusal that leaves its operation's outcome unknown. */
 export const lateRefusalNote = 'but an earlier request of the same operation may have taken effect';
@@ -32,6 +32,8 @@ export type ServerErrors = ReadonlyMap<string, readonly ServerError[]>;
 export interface Request {
   readonly invocation: Operation;
   readonly completion: Operation;
+  readonly outcome: CallOutcome;
+  readonly mayBlock: boolean;
   readonly node: string;
   readonly beginNs: number;
   readonly endNs: number;
@@ -50,12 +52,15 @@ export interface FailedRequest extends Request {
 
 /** The completed operations, in the order of their completion. */
 export function requestsOf(history: readonly Operation[]): Request[] {
+  const traits = traitsOf(history);
   const requests = clientPairs(history).flatMap(({ invocation, completion }) => {
     if (completion === null) {
       return [];
     }
     const { node = '', time: endNs = 0 } = completion;
-    return { invocation, completion, node, beginNs: invocation.time ?? 0, endNs };
+    const outcome = traits.outcomeOf(completion);
+    const mayBlock = traits.mayBlock(invocation);
+    return { invocation, completion, outcome, mayBlock, node, beginNs: invocation.time ?? 0, endNs };
   });
   return requests.sort((a, b) => a.completion.index - b.completion.index);
 }
@@ -67,8 +72,8 @@ export function failedRequests(
 ): FailedRequest[] {
   const unmatched = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, [...errors]]));
   return requests.flatMap((request) => {
-    const { type, error } = request.completion;
-    if (type === 'ok' || error === undefined || declinedCodes.includes(error.code)) {
+    const { error } = request.completion;
+    if (isServed(request.outcome) || error === undefined) {
       return [];
     }
 

@@ -1,8 +1,8 @@
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
+import { traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
-import { blockingOperations } from './errors.ts';
 
 /**
  * Reports each request or cron job that never ended as a `hang`, unless a half-open connection may
@@ -17,7 +17,10 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
 
   const wait = formatDuration(event.value.waitedMs * 1e6);
   const timedOut = clientPairs(history).filter(({ completion }) => completion?.error?.code === 'timeout');
-  const excused = timedOut.filter(({ invocation }) => mayWait(invocation, expectedErrors));
+  const traits = traitsOf(history);
+  const excused = timedOut.filter(
+    ({ invocation }) => traits.mayBlock(invocation) || isTimeoutExpected(invocation, expectedErrors),
+  );
   const found = new AnomalyCollector();
   for (const { node, request, ageNs } of hangs.sort((a, b) => b.ageNs - a.ageNs)) {
     const startNs = Math.max(0, (event.time ?? 0) - ageNs);
@@ -38,8 +41,8 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
   return found.total === 0 ? null : { valid: false, reason, ...found.result() };
 }
 
-function mayWait({ f }: Operation, expectedErrors: readonly RegExp[]): boolean {
-  return blockingOperations.includes(f) || expectedErrors.some((pattern) => `${f}: timed out`.search(pattern) >= 0);
+function isTimeoutExpected({ f }: Operation, expectedErrors: readonly RegExp[]): boolean {
+  return expectedErrors.some((pattern) => `${f}: timed out`.search(pattern) >= 0);
 }
 
 /** A partition can delay a request until after its operation has timed out. */

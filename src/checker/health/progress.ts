@@ -5,13 +5,12 @@
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
-import { isLocal } from '../overview.ts';
+import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
 import { describeRole } from './fault-coverage.ts';
 import { type HealthyWindow, healthyWindows } from './healthy-windows.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
-import { isUnsent } from './unsent.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
@@ -29,12 +28,6 @@ const minFailuresPerOutage = 3;
 const maxCitedFailures = 10;
 
 /**
- * Error codes that a healthy system uses to refuse an operation, because it found a different value
- * or another client holds the lock.
- */
-export const declinedCodes: readonly string[] = ['cas-mismatch', 'held', 'declined'];
-
-/**
  * A client operation that counts as evidence for or against progress. Operations that a node can
  * serve without contacting other nodes do not count.
  */
@@ -43,12 +36,7 @@ interface Attempt {
   readonly beginNs: number;
   /** The completion time, or Infinity if the operation never completed. */
   readonly endNs: number;
-  /**
-   * `refused` means that the system is working but declined the request, for example because
-   * another client holds the lock. `denied` means that the operation failed in some other way or
-   * has an unknown outcome. `unsent` means that nothing was sent to the system.
-   */
-  readonly outcome: 'succeeded' | 'refused' | 'denied' | 'unsent';
+  readonly outcome: CallOutcome;
   readonly error: Operation['error'];
   /**
    * The last node asked, if the outcome is unknown. An operation that hung because a `NotLeader`
@@ -116,7 +104,7 @@ function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWi
   const underFault = windows.filter(({ faults }) => faults.length > 0);
   return {
     attempted: attempts.length,
-    answered: attempts.filter(({ outcome }) => outcome !== 'denied').length,
+    answered: attempts.filter(({ outcome }) => outcome !== 'failed').length,
     healthyWindows: windows.length,
     healthyWindowsUnderFault: underFault.length,
     answeredInThese: attempts.filter((attempt) => underFault.some((window) => isServedIn(window, attempt))).length,
@@ -150,7 +138,7 @@ function verdictWithoutOutage(
 ): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
   // A failed compare-and-set shows progress too, but is not among the operations that other figures
   // count as successes.
-  const verb = attempts.some(({ outcome }) => outcome === 'refused') ? 'got a result' : 'succeeded';
+  const verb = attempts.some(({ outcome }) => outcome === 'declined') ? 'got a result' : 'succeeded';
   const inWindows = (count: number) => `in ${plural(count, 'window')} in which faults left a majority healthy`;
 
   if (answeredInThese > 0) {
@@ -183,7 +171,7 @@ function verdictWithoutOutage(
 function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
   for (const f of new Set(attempts.map(({ invocation }) => invocation.f))) {
     const ofKind = attempts.filter(({ invocation }) => invocation.f === f);
-    if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'denied')) {
+    if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'failed')) {
       continue;
     }
     const error = ofKind.findLast((attempt) => attempt.error !== undefined)?.error;
@@ -216,68 +204,54 @@ function isFaulted({ hit }: HealthyWindow, node: string | undefined): boolean {
 
 function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
   const recovery = history.find((operation) => isEvent(operation, 'recovery'));
+  const traits = traitsOf(history);
   const attempts = clientPairs(recovery === undefined ? history : history.slice(0, recovery.index))
-    .filter(({ invocation }) => !isLocal(invocation))
-    .map(toAttempt);
-  return withoutLockWaits(attempts, maxOutageNs);
+    .filter(({ invocation }) => !traits.isLocal(invocation))
+    .map((pair) => toAttempt(pair, traits));
+  return withoutWaits(attempts, traits, maxOutageNs);
 }
 
 /**
- * Removes lock acquires that got no response while the lock was held. Waiting is correct in that
- * case and is not a lack of progress. After an acquire or release with an unknown outcome, the lock
- * is assumed to be held for another `maxOutageNs`.
+ * Removes the attempts that may have waited for another client, which is no lack of progress: those
+ * that failed to take a held lock, and the timeouts of other blocking operations that work at all.
+ * After a failed acquire or release, a lock is assumed to be held for another `maxOutageNs`.
  */
-function withoutLockWaits(attempts: readonly Attempt[], maxOutageNs: number): Attempt[] {
+function withoutWaits(attempts: readonly Attempt[], traits: TraitTable, maxOutageNs: number): Attempt[] {
+  const served = new Set(attempts.filter(({ outcome }) => isServed(outcome)).map(({ invocation }) => invocation.f));
+  const releases = new Set(attempts.map(({ invocation }) => traits.of(invocation).releasedBy));
   const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
-  return attempts.filter(({ invocation: { f, key, value }, beginNs, endNs, outcome }) => {
-    const holder = holders.get(key);
-    // An unanswered acquire may have taken the lock, and such a release may not have freed it.
-    const mayLeaveLockHeld = outcome === 'denied' || (f === 'release' && outcome === 'unsent');
-    const isHeld = holder !== undefined && beginNs < holder.untilNs;
-    if (f === 'acquire' && outcome === 'denied' && isHeld) {
-      return false;
+  return attempts.filter(({ invocation, beginNs, endNs, outcome, error }) => {
+    const { f, key, value } = invocation;
+    const isAcquire = traits.of(invocation).releasedBy !== undefined;
+    if (!isAcquire && !releases.has(f)) {
+      return !(traits.mayBlock(invocation) && error?.code === 'timeout' && served.has(f));
     }
 
-    if (mayLeaveLockHeld && (f === 'acquire' || f === 'release')) {
+    const holder = holders.get(key);
+    if (isAcquire && outcome === 'failed' && beginNs < (holder?.untilNs ?? 0)) {
+      return false;
+    }
+    if (outcome === 'failed' || (!isAcquire && outcome === 'unsent')) {
       holders.set(key, { owner: value, untilNs: endNs + maxOutageNs });
-    } else if (f === 'acquire' && outcome === 'succeeded') {
+    } else if (isAcquire && outcome === 'succeeded') {
       holders.set(key, { owner: value, untilNs: Number.POSITIVE_INFINITY });
-    } else if (f === 'release' && holder?.owner === value) {
+    } else if (!isAcquire && holder?.owner === value) {
       holders.delete(key);
     }
     return true;
   });
 }
 
-function toAttempt({ invocation, completion }: Pair): Attempt {
-  const outcome = completion === null ? 'denied' : attemptOutcome(completion);
+function toAttempt({ invocation, completion }: Pair, traits: TraitTable): Attempt {
+  const outcome = completion === null ? 'failed' : traits.outcomeOf(completion);
   const beginNs = invocation.time ?? 0;
   const endNs = completion?.time ?? Number.POSITIVE_INFINITY;
   const hungAt = completion?.type === 'info' ? completion.node : undefined;
   return { invocation, beginNs, endNs, outcome, error: completion?.error, hungAt };
 }
 
-/**
- * Classifies a completed operation for the progress check: it succeeded, was never sent, was
- * declined by a working system, or failed otherwise.
- */
-export function attemptOutcome(completion: Pick<Operation, 'f' | 'type' | 'error'>): Attempt['outcome'] {
-  const { f, type, error } = completion;
-  if (type === 'ok') {
-    return 'succeeded';
-  }
-  if (isUnsent(completion)) {
-    return 'unsent';
-  }
-  return type === 'fail' && (f === 'cas' || declinedCodes.includes(error?.code ?? '')) ? 'refused' : 'denied';
-}
-
 function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {
-  return isResponse(outcome) && beginNs > window.beginNs && endNs < window.endNs;
-}
-
-export function isResponse(outcome: Attempt['outcome']): boolean {
-  return outcome === 'succeeded' || outcome === 'refused';
+  return isServed(outcome) && beginNs > window.beginNs && endNs < window.endNs;
 }
 
 interface Outage {
@@ -329,7 +303,7 @@ type Gap = Pick<Outage, 'beginNs' | 'endNs'>;
  */
 function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[]): Gap[] {
   const responseTimes = attempts
-    .filter(({ outcome, endNs }) => isResponse(outcome) && endNs < window.endNs)
+    .filter(({ outcome, endNs }) => isServed(outcome) && endNs < window.endNs)
     .map(({ endNs }) => endNs)
     .sort((a, b) => a - b);
   const limits = [window.beginNs, ...responseTimes, window.endNs];
@@ -350,7 +324,7 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOut
   }
   const outlastsGap = endNs > gap.endNs;
   const electionTimeoutNs = maxOutageNs / 5;
-  return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isResponse(outcome);
+  return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isServed(outcome);
 }
 
 function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: HealthyWindow) {
@@ -370,7 +344,7 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
 
 /** An operation that waited through an outage may have succeeded afterwards. */
 function describeFates(attempts: readonly Attempt[]): string {
-  const lateCount = attempts.filter(({ outcome }) => isResponse(outcome)).length;
+  const lateCount = attempts.filter(({ outcome }) => isServed(outcome)).length;
   if (lateCount === 0) {
     return 'failed or got no response';
   }

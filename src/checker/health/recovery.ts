@@ -6,12 +6,12 @@ import { recordOf } from '../../base/value-checks.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
 import { type HarnessEvent, isEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
+import { isUnsent } from '../../history/operation-traits.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
 import { type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import type { MachineLoad } from './machine.ts';
-import { isUnsent } from './unsent.ts';
 
 /**
  * Checks that every node responds in time and is a member again once the faults are healed. A

@@ -6,10 +6,10 @@ import { assert, present } from '../../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { NewOperation, RecordOperation } from '../../history/operation.ts';
+import type { TraitTable } from '../../history/operation-traits.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../../workload/workload.ts';
-import { isWriteOperation } from '../monitors/write-monitor.ts';
 import type { ScriptedOperation } from '../script.ts';
 import type { Bursts, SharedChoice } from './bursts.ts';
 import { LeaderSearch } from './leader-search.ts';
@@ -29,6 +29,7 @@ export interface ClientsDeps {
   readonly random: Random;
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
+  readonly traits: TraitTable;
   readonly bursts: Bursts;
   /**
    * Opens a client for a node. `hasLongTimeout` is true for half of a node's workers, which use the
@@ -319,7 +320,7 @@ export class Clients {
     }
     this.#invoke(worker, node, invocation, ({ type }) => {
       if (limit !== null) {
-        settleWrite(limit, invocation, type);
+        settleWrite(limit, this.#ports.traits.isClusterWrite(invocation), type);
       }
       this.#continueLoad(worker);
     });
@@ -380,7 +381,7 @@ export class Clients {
     const startNs = this.#ports.clock.nowNs();
     this.#ports.record({ type: 'invoke', process, ...recordedFields(invocation), node });
 
-    const isPinned = this.#needsCleanup(worker);
+    const isPinned = this.#needsCleanup(worker) || this.#ports.traits.isLocal(invocation);
     const clientOf = (name: string): Client => this.#clientOf(worker, name);
     this.#search.invoke(node, invocation, isPinned, clientOf, (completion, responder, hasResponded) => {
       worker.lastNode = responder;
@@ -478,8 +479,8 @@ export class Clients {
 }
 
 /** Corrects a limit once the outcome of an operation that was charged to it is known. */
-function settleWrite(limit: WriteLimit, invocation: Invocation, outcome: Completion['type']): void {
-  if (outcome === 'fail' || !isWriteOperation(invocation)) {
+function settleWrite(limit: WriteLimit, isWrite: boolean, outcome: Completion['type']): void {
+  if (outcome === 'fail' || !isWrite) {
     limit.count++;
   } else if (outcome === 'info') {
     // An unknown outcome ends the writes for good, whatever is given back later.

@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/ports/clock.ts';
-import { isLocal } from '../../checker/overview.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import { isNodeResponse } from './node-backoff.ts';
@@ -41,7 +40,7 @@ export class LeaderSearch {
   }
 
   /**
-   * `isPinned` keeps an operation on `first`, because it depends on the state of that node's
+   * `isPinned` keeps an operation on `first`, because it depends on the state of that node or its
    * client, such as a session that holds a lock.
    */
   invoke(
@@ -73,7 +72,7 @@ export class LeaderSearch {
 
         const isUnreachable = node !== first && completion.type === 'fail' && !hasResponded;
         const isRedirected = hint !== undefined || isUnreachable;
-        if (!isRedirected || isPinned || isLocal(invocation)) {
+        if (!isRedirected || isPinned) {
           // An operation gets to another node only if the first one has redirected it.
           const hasFirstResponded = hasResponded || node !== first;
           done(completion, node, hasFirstResponded);

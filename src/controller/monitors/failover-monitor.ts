@@ -1,8 +1,7 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
-import { attemptOutcome, isResponse } from '../../checker/health/progress.ts';
-import { isLocal } from '../../checker/overview.ts';
 import type { NewOperation } from '../../history/operation.ts';
+import { isServed, type TraitTable } from '../../history/operation-traits.ts';
 import type { FailoverTest } from '../../nemesis/ports.ts';
 
 /**
@@ -33,6 +32,7 @@ interface Attempts {
 export function createFailoverTest(
   clock: Clock,
   failoverMs: number,
+  traits: TraitTable,
 ): FailoverTest & { readonly observe: (operation: NewOperation) => void } {
   const latest = new Map<string, Attempts>();
   const inFlight = new Map<NewOperation['process'], { readonly attempts: Attempts; readonly startNs: number }>();
@@ -43,7 +43,7 @@ export function createFailoverTest(
 
     observe: (operation) => {
       const { process, type, f, node = '' } = operation;
-      if (process === 'nemesis' || isLocal(operation)) {
+      if (process === 'nemesis' || traits.isLocal(operation)) {
         return;
       }
       if (type === 'invoke') {
@@ -52,7 +52,7 @@ export function createFailoverTest(
         inFlight.set(process, { attempts, startNs: attempts.startNs });
       } else {
         const pending = inFlight.get(process);
-        if (pending !== undefined && isResponse(attemptOutcome(operation))) {
+        if (pending !== undefined && isServed(traits.outcomeOf(operation))) {
           pending.attempts.answeredStartNs = Math.max(pending.attempts.answeredStartNs, pending.startNs);
         }
         inFlight.delete(process);

@@ -1,7 +1,6 @@
 import { minFailedAttempts, neededSuccesses } from '../../checker/health/min-successes.ts';
-import { attemptOutcome, isResponse } from '../../checker/health/progress.ts';
-import { isLocal } from '../../checker/overview.ts';
 import type { NewOperation } from '../../history/operation.ts';
+import { isServed, type TraitTable } from '../../history/operation-traits.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 /** Tells during a run whether enough operations have succeeded for a verdict. */
@@ -11,15 +10,20 @@ export class SuccessMonitor {
   #answered = 0;
   readonly #attemptsByFunction = new Map<string, number>();
   readonly #answeredFunctions = new Set<string>();
+  readonly #traits: TraitTable;
+
+  constructor(traits: TraitTable) {
+    this.#traits = traits;
+  }
 
   observe(operation: NewOperation): void {
-    if (operation.process === 'nemesis' || isLocal(operation)) {
+    if (operation.process === 'nemesis' || this.#traits.isLocal(operation)) {
       return;
     }
     if (operation.type === 'invoke') {
       this.#attempted++;
       this.#attemptsByFunction.set(operation.f, (this.#attemptsByFunction.get(operation.f) ?? 0) + 1);
-    } else if (isResponse(attemptOutcome(operation))) {
+    } else if (isServed(this.#traits.outcomeOf(operation))) {
       this.#answered++;
       this.#answeredFunctions.add(operation.f);
       this.hasAny ||= operation.type === 'ok';

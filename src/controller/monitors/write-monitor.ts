@@ -1,11 +1,12 @@
-import { isLocal } from '../../checker/overview.ts';
 import type { NewOperation } from '../../history/operation.ts';
+import type { TraitTable } from '../../history/operation-traits.ts';
 import type { WriteMonitor } from '../../nemesis/ports.ts';
 
 /** Tracks whether all of `nodes` have acknowledged a write since the last fault was healed. */
 export function createWriteMonitor(
   nodes: readonly string[],
   timeoutMs: number,
+  traits: TraitTable,
 ): WriteMonitor & { readonly observe: (operation: NewOperation) => void } {
   let pendingNodes = new Set<string | undefined>(nodes);
   /**
@@ -24,19 +25,11 @@ export function createWriteMonitor(
       }
     } else if (type === 'invoke' && pendingNodes.size > 0) {
       inFlight.set(process, node);
-    } else if (type === 'ok' && isWriteOperation(operation)) {
+    } else if (type === 'ok' && traits.isClusterWrite(operation)) {
       writeCount++;
       pendingNodes.delete(inFlight.get(process));
     }
   };
 
   return { timeoutMs, observe, acknowledgedWrites: () => writeCount, haveAllWritten: () => pendingNodes.size === 0 };
-}
-
-/** Whether an operation may change the system's data. A compaction only discards its past. */
-export function isWriteOperation({ f, value }: { readonly f: string; readonly value?: unknown }): boolean {
-  if (f === 'txn') {
-    return Array.isArray(value) && value.some((microOp) => Array.isArray(microOp) && microOp[0] !== 'r');
-  }
-  return f !== 'read' && f !== 'read-end' && f !== 'compact' && !isLocal({ f });
 }

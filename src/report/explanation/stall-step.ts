@@ -5,10 +5,10 @@ import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
-import { attemptOutcome } from '../../checker/health/progress.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
+import { traitsOf } from '../../history/operation-traits.ts';
 import type { ExplanationStep, Stall, StallCause } from '../../system/explanation.ts';
 
 const maxErrorLength = 120;
@@ -80,11 +80,12 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
 function describeErrors({ fromNs, untilNs, faulted }: Stall, history: readonly Operation[]): StallCause | null {
   // The errors of faulted nodes are expected, so they count only if there are no other nodes.
   const ofHealthyNodes = history.filter(({ node }) => node !== undefined && !faulted.includes(node));
+  const traits = traitsOf(history);
   const failuresByCode = new Map<string, Operation[]>();
   for (const operation of ofHealthyNodes.length > 0 ? ofHealthyNodes : history) {
     const { process, time = 0, error } = operation;
     const isLate = time >= (fromNs + untilNs) / 2;
-    if (isLate && process !== 'nemesis' && error !== undefined && attemptOutcome(operation) !== 'refused') {
+    if (isLate && process !== 'nemesis' && error !== undefined && traits.outcomeOf(operation) !== 'declined') {
       addToList(failuresByCode, error.code, operation);
     }
   }

@@ -2,10 +2,10 @@
 // that period, and stall-step.ts says why.
 
 import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/healthy-windows.ts';
-import { isLocal } from '../../checker/overview.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
+import { traitsOf } from '../../history/operation-traits.ts';
 import type { Stall } from '../../system/explanation.ts';
 
 /** A shorter pause may be an ordinary election. */
@@ -72,8 +72,9 @@ function stallAfterFaults(
 }
 
 function pausesIn({ beginNs, endNs, hit }: HealthyWindow, history: readonly Operation[]): Stall[] {
+  const traits = traitsOf(history);
   const successTimes = history
-    .filter((operation) => operation.type === 'ok' && !isLocal(operation))
+    .filter((operation) => operation.type === 'ok' && !traits.isLocal(operation))
     .map(({ time = 0 }) => time)
     .filter((time) => time > beginNs && time < endNs);
   return [...successTimes, endNs]

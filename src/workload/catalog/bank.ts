@@ -4,6 +4,7 @@ import { readAt } from '../final-reads.ts';
 import { mix } from '../generators.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { OperationGenerator, Workload } from '../workload.ts';
+import { abortCodes } from './transactions.ts';
 
 interface Transfer {
   readonly from: string;
@@ -57,6 +58,7 @@ export const bank: Workload<BankClient> = {
     transfer: async (client, { from, to, amount }: Transfer) => void (await client.transfer(from, to, amount)),
     read: async (client) => expectResult('read', await client.read(), resultTypes.numbersByName),
   },
+  traits: { transfer: { declines: abortCodes }, read: { access: 'read', declines: abortCodes } },
   // Eventual consistency is the default, because many correct banks acknowledge a transfer before
   // they apply it.
   guarantees: ['eventual', 'linearizable'],

@@ -3,6 +3,7 @@ import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { checkTotalOrder } from '../../checker/log/total-order.ts';
 import type { BroadcastValue, DeliveriesValue } from '../../history/operation.ts';
+import { localRead } from '../../history/operation-traits.ts';
 import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { BroadcastClient } from '../../system/typed-clients.ts';
 import { missingMethodCode } from '../client-bugs.ts';
@@ -36,6 +37,7 @@ export const broadcast: Workload<BroadcastClient> = {
       return expectResult('readEnd', await client.readEnd(), resultTypes.number);
     },
   },
+  traits: { deliveries: localRead, 'read-end': { access: 'read' } },
   guarantees: ['linearizable'],
   converges: true,
   checkers: { 'total-order': checkTotalOrder },

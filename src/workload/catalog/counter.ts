@@ -18,6 +18,7 @@ export const counter: Workload<CounterClient> = {
     add: async (client, amount: number, { key }) => void (await client.add(key, amount)),
     read: async (client, _value, { key }) => expectResult('read', await client.read(key), resultTypes.number),
   },
+  traits: { read: { access: 'read' } },
   guarantees: ['linearizable', 'eventual'],
   converges: true,
   checkers: {

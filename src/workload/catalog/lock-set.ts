@@ -21,6 +21,7 @@ export const lockSet: Workload<LockClient> = {
   options: lockOptions,
   start: (context) => new LockRun(context, holdDurationMs),
   operations: lock.operations,
+  traits: { ...lock.traits },
   optionalGuarantees: ['global-versions'],
   checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(markAbandonedLocks(history)) },
 };

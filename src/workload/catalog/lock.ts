@@ -29,6 +29,7 @@ export const lock: Workload<LockClient> = {
     },
     release: async (client, owner: string, { key }) => void (await client.release(key, owner)),
   },
+  traits: { acquire: { mayBlock: true, releasedBy: 'release', declines: ['held'] } },
   optionalGuarantees: ['global-versions'],
   checkers: {
     linearizability: (history, { budget, optionalGuarantees = [] }) => {

@@ -10,6 +10,7 @@ import type { Deadline } from '../../base/ports/clock.ts';
 import { isNumber, isRecord } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { checkOffsets } from '../../checker/log/offsets.ts';
+import { localRead } from '../../history/operation-traits.ts';
 import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
@@ -44,6 +45,7 @@ export const log: Workload<LogClient> = {
     seek: async (client, offsets: Readonly<Record<string, number>>) => void (await client.seek(offsets)),
     poll: async (client) => [['poll', expectResult('poll', await client.poll(), recordsType)]],
   },
+  traits: { assign: localRead, seek: localRead, poll: { ...localRead, mayBlock: true } },
   converges: true,
   checkers: { log: checkOffsets },
 };

@@ -6,6 +6,7 @@ import { limit, mix } from '../generators.ts';
 import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
 import { validateTransaction } from '../results.ts';
 import type { Workload } from '../workload.ts';
+import { transactionTraits } from './transactions.ts';
 
 /**
  * Looks for a long fork, which snapshot isolation forbids: one read sees the write of x but not
@@ -18,6 +19,7 @@ export const longFork: Workload<TransactionClient> = {
   options: { keys: 3, operations: 20 },
   start: (context) => perKey(context, keyOptions(context), groupWorkload),
   operations: { write: transact, read: transact },
+  traits: { write: transactionTraits, read: transactionTraits },
   checkers: { 'long-fork': independently(checkLongFork) },
 };
 

@@ -17,6 +17,7 @@ export const queue: Workload<QueueClient> = {
     dequeue: async (client, { attempt }: Dequeue) =>
       expectResult('dequeue', await client.dequeue(attempt), resultTypes.numberOrNull),
   },
+  traits: { dequeue: { mayBlock: true, declines: ['empty'] } },
   guarantees: ['exactly-once', 'at-least-once'],
   converges: true,
   checkers: {

@@ -43,6 +43,7 @@ export const register: Workload<RegisterClient> = {
       return expectSuccess('cas', result, () => new Refused(`${key} was not ${from}`, 'cas-mismatch'));
     },
   },
+  traits: { read: { access: 'read' }, cas: { declines: ['cas-mismatch'] } },
   optionalGuarantees: ['global-versions'],
   checkers: {
     linearizability: (history, { budget, optionalGuarantees }) =>
@@ -61,6 +62,7 @@ export const sessionGuarantees: Workload<RegisterClient> = {
   options: { keys: 3, operations: 200 },
   start: (context) => perKey(context, keyOptions(context), () => registerWorkload(null)),
   operations: register.operations,
+  traits: { ...register.traits },
   // Without linearizability, versions need not follow real time.
   checkers: { sessions: (history) => checkSessions(withoutVersions(history)) },
 };

@@ -34,6 +34,7 @@ export const requests: Workload<KeyedRequestClient> = {
       return effects.filter((request) => request.startsWith(prefix));
     },
   },
+  traits: { read: { access: 'read' } },
   guarantees: ['linearizable', 'eventual'],
   optionalGuarantees: ['idempotent'],
   converges: true,

@@ -6,6 +6,8 @@ import { mix } from '../generators.ts';
 import type { Lag, Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 import { BroadcastRun, broadcast } from './broadcast.ts';
 
+const expiredCode = 'session-expired';
+
 /**
  * Sends half of the messages in the same way as the `broadcast` workload, and the other half in
  * sessions. A session message is resent until it is acknowledged, but must be delivered only once.
@@ -23,6 +25,7 @@ export const sessions: Workload<SessionClient> = {
       position: await client.send(message, session, number, acknowledged),
     }),
   },
+  traits: { ...broadcast.traits, send: { declines: [expiredCode] } },
 };
 
 /** One attempt to send a message. This is the value of a `send` operation. */
@@ -53,7 +56,6 @@ const maxInFlight = 3;
  * dropped the session silently.
  */
 const maxFailures = 50;
-const expiredCode = 'session-expired';
 
 /**
  * One run of the workload. Each client talks to its own node, and clients take turns using a

@@ -18,6 +18,7 @@ export const set: Workload<SetClient> = {
     read: async (client, _value, { key }) =>
       expectResult('read', await client.read(key), resultTypes.numbersOrNull) ?? [],
   },
+  traits: { read: { access: 'read' } },
   guarantees: ['linearizable', 'eventual', 'acknowledged-only'],
   converges: true,
   checkers: {

@@ -3,6 +3,7 @@ import { checkStock } from '../../checker/invariants/stock.ts';
 import type { StockClient } from '../../system/typed-clients.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { Workload } from '../workload.ts';
+import { abortCodes } from './transactions.ts';
 
 /**
  * The takes beyond its quantity after which an item is given up, because it never reports that it
@@ -70,5 +71,6 @@ export const stock: Workload<StockClient> = {
     take: async (client, buyer: string, { key }) =>
       expectResult('take', await client.take(key, buyer), resultTypes.boolean),
   },
+  traits: { create: { declines: abortCodes }, take: { declines: abortCodes } },
   checkers: { stock: checkStock },
 };

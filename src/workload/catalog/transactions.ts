@@ -1,6 +1,7 @@
 import { checkListAppend, checkRwRegister } from '../../checker/elle/check.ts';
 import { consistencyModelNames } from '../../checker/elle/models.ts';
 import type { TransactionOptions } from '../../checker/elle/request.ts';
+import type { OperationTraits } from '../../history/operation-traits.ts';
 import type { Invocation } from '../../system/tested-node.ts';
 import type { ListClient, ListOperation, RegisterOperation, TransactionClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
@@ -14,6 +15,11 @@ import type { FinalRead, Workload, WorkloadContext, WorkloadRun } from '../workl
  * and must stay short.
  */
 const defaults = { keys: 4, writes: 40, length: 4 };
+
+/** SQL's serialization failure and deadlock, by name and by SQLSTATE. */
+export const abortCodes: readonly string[] = ['serialization-failure', 'deadlock', '40001', '40P01'];
+
+export const transactionTraits: OperationTraits = { access: 'transaction', declines: abortCodes };
 
 /**
  * Transactions that read and append to lists. Each value is appended only once, so a read reveals
@@ -29,6 +35,7 @@ export const append: Workload<ListClient> = {
     txn: async (client, operations: readonly ListOperation[]) =>
       validateTransaction(operations, await client.transact(operations), 'numbers'),
   },
+  traits: { txn: transactionTraits },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
     'list-append': (history, { guarantee, budget }) => checkListAppend(history, { ...modelOptions(guarantee), budget }),
@@ -48,6 +55,7 @@ export const rwRegister: Workload<TransactionClient> = {
     txn: async (client, operations: readonly RegisterOperation[]) =>
       validateTransaction(operations, await client.transact(operations), 'number'),
   },
+  traits: { txn: transactionTraits },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
     'rw-register': (history, { guarantee, budget }) => checkRwRegister(history, { ...modelOptions(guarantee), budget }),

@@ -10,6 +10,7 @@ import { type Deadline, nowMs } from '../../base/ports/clock.ts';
 import { isNumber, isTexts, recordOf } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { checkWatch, isWatchResponse, type WatchEvent, type WatchResponse } from '../../checker/log/watch.ts';
+import { localRead } from '../../history/operation-traits.ts';
 import { type Completion, type Invocation, Refused } from '../../system/tested-node.ts';
 import type { WatchClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
@@ -44,6 +45,12 @@ export const watch: Workload<WatchClient> = {
     watch: async (client, { from, prefix }: { readonly from: number; readonly prefix: string }) =>
       void (await client.watch(from, prefix)),
     events: async (client) => expectResult('events', await client.events(), responsesType),
+  },
+  traits: {
+    // A compaction discards only the past.
+    compact: { access: 'read' },
+    watch: { ...localRead, mayBlock: true },
+    events: localRead,
   },
   converges: true,
   checkers: { watch: checkWatch },

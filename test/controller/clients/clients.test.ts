@@ -5,6 +5,7 @@ import { seededRandom, seekableRandom } from '../../../src/base/random.ts';
 import { Bursts } from '../../../src/controller/clients/bursts.ts';
 import { type ClientSettings, Clients } from '../../../src/controller/clients/clients.ts';
 import type { NewOperation } from '../../../src/history/operation.ts';
+import { importedTraits } from '../../../src/history/operation-traits.ts';
 import { type VirtualClock, virtualClock } from '../../../src/simulator/world/clock.ts';
 import { type Client, type Completion, type Invocation, Refused } from '../../../src/system/tested-node.ts';
 import { register } from '../../../src/workload/catalog/register.ts';
@@ -58,6 +59,7 @@ class Load {
         random: seededRandom(7),
         record: (operation) => void this.recorded.push({ ...operation, atNs: clock.nowNs() }),
         workload,
+        traits: importedTraits,
         bursts: new Bursts(seekableRandom(8)),
         openClient: open,
         describeNodes: () => [],
@@ -374,6 +376,7 @@ describe('a node that refuses connections', () => {
       clock,
       describeNodes: () => [],
       random: seededRandom(7),
+      traits: importedTraits,
       bursts: new Bursts(seekableRandom(8)),
       workload: { next: read, probe: read },
       record: (operation: NewOperation) => void recorded.push(operation),

@@ -19,6 +19,7 @@ export default defineWorkload({
     };
   },
   operations: { request: (client, key) => client.request(key), read: (client) => client.effects('') },
+  traits: { read: { access: 'read' } },
   checkers: {
     once: defineInvariant((calls) =>
       calls

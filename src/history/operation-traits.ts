@@ -1,0 +1,162 @@
+// What a workload's operations are, and what their completions say about the system's health. A run
+// records the workload's declaration in its history, so that the controller (`Run.traits`) and the
+// checkers (`traitsOf`) classify alike, and neither goes by an operation's name.
+
+import { type EventValue, isEventEnd } from './events.ts';
+import type { Operation } from './operation.ts';
+
+/** What the health checks need to know about one kind of operation. */
+export interface OperationTraits {
+  /**
+   * Whether it changes data. The default is `write`. The value of a `transaction` is a list of
+   * `[function, key, value]`, which only reads if every function is `r`.
+   */
+  readonly access?: 'read' | 'write' | 'transaction' | undefined;
+  /**
+   * Whether it depends only on the state of one node or its client, such as a consumer's cursor. It
+   * does not follow `NotLeader`, and its success is no evidence that the cluster makes progress.
+   */
+  readonly local?: boolean | undefined;
+  /** Whether it may wait for another client, so that a timeout is no error. */
+  readonly mayBlock?: boolean | undefined;
+  /**
+   * With `mayBlock`, for an operation that locks its key: the operation that unlocks the key when
+   * called with the same value. Waiting for a free key then counts as a lack of progress.
+   */
+  readonly releasedBy?: string | undefined;
+  /**
+   * The codes of `Refused` that are normal results, such as `sold-out`. `declined` and `conflict`
+   * always are.
+   */
+  readonly declines?: readonly string[] | undefined;
+}
+
+/**
+ * - `succeeded`: the completion is `ok`.
+ * - `declined`: a working system refused it, as after a failed comparison or a conflict.
+ * - `failed`: any other refusal, error or timeout.
+ * - `unsent`: the harness or its machine failed, which says nothing about the system.
+ */
+export type CallOutcome = 'succeeded' | 'declined' | 'failed' | 'unsent';
+
+/** Whether an outcome is the response of a working system. */
+export function isServed(outcome: CallOutcome): boolean {
+  return outcome === 'succeeded' || outcome === 'declined';
+}
+
+/** The codes with which a client marks a refusal of any operation as normal. */
+const commonDeclines: readonly string[] = ['declined', 'conflict'];
+
+/** The traits of all operations of a workload. One that is not listed is an ordinary write. */
+export class TraitTable {
+  readonly #byName: ReadonlyMap<string, OperationTraits>;
+
+  constructor(byName: Readonly<Record<string, OperationTraits>> = {}) {
+    this.#byName = new Map(Object.entries(byName));
+  }
+
+  static fromEventValue(value: EventValue<'operation-traits'>): TraitTable {
+    return new TraitTable(Object.fromEntries(value.map(({ f, ...traits }) => [f, traits])));
+  }
+
+  toEventValue(): EventValue<'operation-traits'> {
+    return [...this.#byName].map(([f, traits]) => ({ f, ...traits }));
+  }
+
+  of({ f }: Pick<Operation, 'f'>): OperationTraits {
+    return this.#byName.get(f) ?? {};
+  }
+
+  isLocal(operation: Pick<Operation, 'f'>): boolean {
+    return this.of(operation).local === true;
+  }
+
+  mayBlock(operation: Pick<Operation, 'f'>): boolean {
+    return this.of(operation).mayBlock === true;
+  }
+
+  /** Whether an operation leaves the system's data unchanged. */
+  isRead(operation: Pick<Operation, 'f' | 'value'>): boolean {
+    const { access } = this.of(operation);
+    const { value } = operation;
+    if (access === 'transaction') {
+      return Array.isArray(value) && value.every((step) => Array.isArray(step) && step[0] === 'r');
+    }
+    return access === 'read';
+  }
+
+  /** Whether a success shows that the cluster accepts writes. */
+  isClusterWrite(operation: Pick<Operation, 'f' | 'value'>): boolean {
+    return !this.isRead(operation) && !this.isLocal(operation);
+  }
+
+  outcomeOf(completion: Pick<Operation, 'f' | 'type' | 'error'>): CallOutcome {
+    const { type, error } = completion;
+    if (type === 'ok') {
+      return 'succeeded';
+    }
+    if (isUnsent(completion)) {
+      return 'unsent';
+    }
+    const { declines = [] } = this.of(completion);
+    // Other tools record a held lock or an empty queue as a failure without an error.
+    const isNormal = error ? commonDeclines.includes(error.code) || declines.includes(error.code) : declines.length > 0;
+    return type === 'fail' && isNormal ? 'declined' : 'failed';
+  }
+}
+
+export const localRead: OperationTraits = { access: 'read', local: true };
+
+/** The meanings that the history format gives to names, for files that declare no traits. */
+export const importedTraits = new TraitTable({
+  read: { access: 'read' },
+  'read-end': { access: 'read' },
+  txn: { access: 'transaction' },
+  cas: { declines: ['cas-mismatch', 'precondition-failed', 'not-found', 'key-does-not-exist'] },
+  acquire: { mayBlock: true, releasedBy: 'release', declines: ['held'] },
+  dequeue: { mayBlock: true, declines: ['empty'] },
+  deliveries: localRead,
+  assign: localRead,
+  seek: localRead,
+  poll: { ...localRead, mayBlock: true },
+  watch: { ...localRead, mayBlock: true },
+  events: localRead,
+});
+
+/** The traits that a history declares at its beginning, so a tail of it will not do. */
+export function traitsOf(history: readonly Operation[]): TraitTable {
+  const event = history.find((operation) => isEventEnd(operation, 'operation-traits'));
+  return event === undefined ? importedTraits : TraitTable.fromEventValue(event.value);
+}
+
+/**
+ * The error code for operations that were abandoned before anything was sent to the system under
+ * test.
+ */
+export const notSentCode = 'not-sent';
+
+/**
+ * Error codes caused by the harness or its machine rather than by the system under test, such as an
+ * unknown hostname or too many open files.
+ */
+const harnessErrorCodes: ReadonlySet<string> = new Set([
+  notSentCode,
+  'client-closed',
+  'not-supported',
+  'EADDRNOTAVAIL',
+  'EAI_AGAIN',
+  'EMFILE',
+  'ENFILE',
+  'ENOBUFS',
+  'ENOMEM',
+  'ENOTFOUND',
+  'ERR_MODULE_NOT_FOUND',
+]);
+
+/**
+ * Whether an operation failed because of the harness or its machine. Such a failure says nothing
+ * about the system under test.
+ */
+export function isUnsent({ type, error }: Pick<Operation, 'type' | 'error'>): boolean {
+  return type !== 'ok' && error !== undefined && harnessErrorCodes.has(error.code);
+}
