@@ -48,9 +48,13 @@ const slowRatio = 0.25;
 const minInnerTimeoutNs = 100e6;
 const loadSampleNs = 1e9;
 
-/** The errors of a race or of a bug in the code, which slowness alone does not cause. */
-const logicError =
-  /deadlock|serializ|duplicate key|constraint|TypeError(?!: (fetch failed|terminated))|ReferenceError|Cannot read prop/i;
+/**
+ * The SQLSTATE classes of a race or a bug, which slowness alone does not cause: bad data, violated
+ * constraints, deadlocks and serialization failures, and invalid statements.
+ */
+const logicError = /^(21|22|23|40|42)/;
+/** The SQLSTATEs of the timeouts for statements, locks and idle transactions. */
+const databaseTimeouts = ['57014', '55P03', '25P03'];
 
 export const overloadWarning =
   'requests timed out without a fault while others were slow, so the load may be too high: lower --rate, or raise --op-timeout';
@@ -97,11 +101,11 @@ function duringService({ history, successes, failures, recoveryNs }: ServiceRun)
 }
 
 /** For how long a start explains the failure of an operation that its node never served. */
-function maxStartNs({ kind, message }: FailedRequest, recoveryNs: number): number {
+function maxStartNs({ kind, sqlState = '' }: FailedRequest, recoveryNs: number): number {
   if (kind === 'timeout') {
     return Infinity;
   }
-  return logicError.test(message) ? 0 : recoveryNs;
+  return logicError.test(sqlState) ? 0 : recoveryNs;
 }
 
 function isExplained(failure: FailedRequest, run: ServiceRun): boolean {
@@ -136,9 +140,12 @@ function withBackoff({ beginNs, endNs }: Disruption, extraNs: number) {
   return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
 }
 
-/** Whether the client gave up waiting, or the service says that it did. */
-function isTimeout({ kind, status, message }: FailedRequest): boolean {
-  return kind === 'timeout' || status === 504 || /timed? ?out|deadline|in (the given )?time\b/i.test(message);
+/** Whether the client, the database or the service gave up waiting. */
+function isTimeout({ kind, status, sqlState, beginNs, endNs }: FailedRequest): boolean {
+  if (sqlState !== undefined) {
+    return databaseTimeouts.includes(sqlState);
+  }
+  return kind === 'timeout' || status === 504 || (status === 503 && endNs - beginNs >= minInnerTimeoutNs);
 }
 
 function mayBeTimeout(failure: FailedRequest): boolean {
@@ -147,7 +154,7 @@ function mayBeTimeout(failure: FailedRequest): boolean {
 
 /** A slow service may shed load, or hide a timeout, after which its circuit breaker fails fast. */
 function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boolean {
-  if (logicError.test(failure.message)) {
+  if (logicError.test(failure.sqlState ?? '')) {
     return false;
   }
   const soFar = failures.filter(({ kind, endNs }) => kind !== 'other' && endNs <= failure.endNs);

@@ -9,6 +9,12 @@ import { abbreviate, type ErrorGroup } from '../verdict.ts';
 /** Ends the message of a refusal that leaves its operation's outcome unknown. */
 export const lateRefusalNote = 'but an earlier request of the same operation may have taken effect';
 
+/** An error as PostgreSQL sent it. */
+export interface DatabaseError {
+  readonly sqlState: string;
+  readonly message: string;
+}
+
 /**
  * A 5xx response, as a simulated program sent it. It is not part of the history, which must stay
  * the same if the user adds a line of logging.
@@ -19,7 +25,9 @@ export interface ServerError {
   /** Such as `POST /orders`. */
   readonly request: string;
   readonly status: number;
-  /** The first line of a stack trace that the program logged with the response. */
+  /** The error that the program received just before it responded. */
+  readonly database?: DatabaseError | undefined;
+  /** The summary of a stack trace that the program logged with the response. */
   readonly logged?: string | undefined;
   /** The user's innermost line in that trace, or else the line that sent the response. */
   readonly source?: string | undefined;
@@ -42,11 +50,12 @@ export interface Request {
 export interface FailedRequest extends Request {
   /** `other` is no failure of the service: a 4xx, or whatever the client takes for a refusal. */
   readonly kind: 'status' | 'connection' | 'timeout' | 'other';
-  /** The client's error, followed by the one that the server logged. */
+  /** The client's error, followed by the server's. It is for people and for `expectedErrors`. */
   readonly message: string;
   /** Patterns start from this, because a secret is not recognized once its digits are replaced. */
   readonly redactedMessage: string;
   readonly status: number | undefined;
+  readonly sqlState: string | undefined;
   readonly source: string | undefined;
 }
 
@@ -78,20 +87,25 @@ export function failedRequests(
     }
 
     const status = Number(/\b(?:status|status code|HTTP) (\d{3})\b/.exec(error.message)?.[1]) || undefined;
-    const { logged, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
+    const { logged, database, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
     // An error page says little, at great length.
     const seen = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
-    const isNews = logged !== undefined && !seen.includes(logged.replace(/^.*?: /, ''));
-    const message = isNews ? `${seen}; logged ${logged}` : seen;
+    const message = withDetail(withDetail(seen, 'logged', logged), 'PostgreSQL reported', database?.message);
     return {
       ...request,
       kind: kindOf(request.completion, status),
       message,
       redactedMessage: redact(message),
       status,
+      sqlState: database?.sqlState,
       source,
     };
   });
+}
+
+/** Appends an error to a message, unless that quotes it already. */
+function withDetail(message: string, label: string, error = ''): string {
+  return message.includes(error.replace(/^.*?: /, '')) ? message : `${message}; ${label} ${error}`;
 }
 
 /** Removes and returns the first response that can be the one which the client got. */
@@ -116,8 +130,6 @@ function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
   }
 }
 
-const maxMessageChars = 240;
-
 /** The message without what differs between repetitions: nodes, keys and other numbers. */
 export function messagePattern({ kind, redactedMessage, invocation }: FailedRequest): string {
   if (kind === 'timeout') {
@@ -127,7 +139,8 @@ export function messagePattern({ kind, redactedMessage, invocation }: FailedRequ
     .replace(/ at [\w.-]+:\d+: /, ': ')
     .replaceAll(/(?<!status |code |HTTP )\b[a-z_]*\d\w*(?:[-.:]\w+)*/gi, '#')
     .replaceAll(/\s+/g, ' ');
-  return pattern.length > maxMessageChars ? pattern.slice(0, maxMessageChars).replace(/[^ "]*$/, '…') : pattern;
+  // A long message keeps its end, which has the cause.
+  return pattern.replace(/^(.{150}).{10,}(.{80})$/, '$1…$2');
 }
 
 /** Groups failures by message and source line, the most frequent first. */

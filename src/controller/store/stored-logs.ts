@@ -27,6 +27,7 @@ const serverErrorsSchema = v.array(
     request: v.string(),
     status: v.number(),
     logged: v.optional(v.string()),
+    database: v.optional(v.object({ sqlState: v.string(), message: v.string() })),
     source: v.optional(v.string()),
   }),
 );
@@ -40,7 +41,7 @@ export function readServerErrors(folder: string): ServerErrors {
   return readLists(folder, 'errors.json', serverErrorsSchema);
 }
 
-/** Reads a file of each node. A malformed one is ignored, which can hide no anomaly. */
+/** Reads a file of each node. A malformed one is ignored. */
 function readLists<Item>(folder: string, file: string, schema: v.GenericSchema<unknown, Item[]>): Map<string, Item[]> {
   const read = (node: string): Item[] => {
     try {

@@ -1,5 +1,6 @@
 // Fills a process's `ServerLog`. Frameworks catch a handler's error, and often hide it from the
 // client. But they log its stack trace just before or after they respond, so the two are paired.
+// A database's error is paired with a response that directly follows it, or follows its rollback.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -7,16 +8,16 @@ import type { Duplex } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { plural } from '../../base/format.ts';
 import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { DatabaseError } from '../../checker/health/failed-requests.ts';
 import type { ServerLog } from '../../system/server-log.ts';
+import { PostgresErrorReader } from '../tracing/postgres-errors.ts';
 import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { CallSites } from './call-sites.ts';
+import { frameStart, summarizeTrace } from './logged-error.ts';
 
 /** A few turns of the event loop: Express logs in an immediate. */
 const pairingWindowNs = 30_000;
 const maxFrames = 20;
-
-/** The start of a stack frame, also inside a line of JSON. */
-const frameStart = /(?:\n|\\n) +at /;
 
 export class ServerRecorder {
   readonly #log: ServerLog;
@@ -28,6 +29,9 @@ export class ServerRecorder {
   /** The stack traces without a response yet, and the indices of the responses without a trace. */
   #traces: { readonly time: number; readonly text: string }[] = [];
   #responses: number[] = [];
+  readonly #errorReaders = new WeakMap<object, PostgresErrorReader>();
+  /** The database's error that the process is reacting to. */
+  #received: { readonly time: number; readonly error: DatabaseError } | undefined;
 
   /** `handles` are whatever keeps the process alive. */
   constructor(log: ServerLog, project: string, handles: ReadonlySet<object>) {
@@ -58,6 +62,7 @@ export class ServerRecorder {
   }
 
   onResponse(response: ServerResponse, status: number): void {
+    const database = this.#takeDatabaseError();
     const accepted = this.#accepted.get(response);
     if (accepted === undefined || response.socket?.destroyed !== false) {
       return;
@@ -66,9 +71,24 @@ export class ServerRecorder {
     if (status >= 500) {
       const source = this.#callSites.source(callStack(this.onResponse, maxFrames));
       this.#responses.push(errors.length);
-      errors.push({ time: nowNs(), request: accepted.request, status, source });
+      errors.push({ time: nowNs(), request: accepted.request, status, source, database });
       this.#pair();
     }
+  }
+
+  onData(socket: object, bytes: Uint8Array): void {
+    const reader = this.#errorReaders.get(socket) ?? new PostgresErrorReader();
+    this.#errorReaders.set(socket, reader);
+    const error = reader.push(bytes);
+    if (error !== undefined) {
+      this.#received = { time: this.#log.nowNs(), error };
+    }
+  }
+
+  #takeDatabaseError(): DatabaseError | undefined {
+    const received = this.#received;
+    this.#received = undefined;
+    return received && this.#log.nowNs() - received.time <= pairingWindowNs ? received.error : undefined;
   }
 
   onClose(address: { readonly port: number } | string | null): void {
@@ -116,15 +136,8 @@ export class ServerRecorder {
     const error = errors[index]!;
     const text = stripVTControlCharacters(this.#traces.pop()!.text).replaceAll('\\n', '\n');
     const source = this.#callSites.source(parseStack(text)) ?? error.source;
-    errors[index] = { ...error, logged: headingOf(text), source };
+    errors[index] = { ...error, logged: summarizeTrace(text), source };
   }
-}
-
-/** The line above the first frame, without what a logger has put before the error's name. */
-function headingOf(trace: string): string {
-  const line = trace.split(frameStart)[0]!.trimEnd().split('\n').at(-1)!;
-  const unwrapped = line.replace(/^.*":\s*"/, '');
-  return /\b\w*(?:error|exception)(?: \[\w+\])?: .*/i.exec(unwrapped)?.[0] ?? unwrapped.trim();
 }
 
 /** Such as `2 connections to port 5432`, or with `callSites`, `1 timer from app.js:3`. */

@@ -61,13 +61,11 @@ const busy = event('machine-load', 5, load, 1);
 describe('an error of a service', () => {
   it.each<[string, string, readonly Call[]]>([
     ['a 500', 'error', [request(5, status(500))]],
-    ['a bug in a route that never works', 'error', [request(5, status(500, 'TypeError: no user'), 0.01, 'read')]],
     ['a reset', 'error', [request(5, reset)]],
     ['a timeout among quick responses', 'timeout', [request(5, timeout, 2)]],
     ['before the fault', 'error', [request(5, status(503)), fault('kill', 6, 7)]],
     ['long after the fault', 'error', [fault('kill', 2, 3), ...errorsFrom(40, 11)]],
     ['a few that never let up', 'error', [fault('kill', 2, 3), ...errorsFrom(25, 15)]],
-    ['a deadlock under late writes', 'error', [lateWrites, request(5, status(500, 'deadlock detected'), 1)]],
     ['while the cache is down', 'error', [cacheDown, request(9, status(500))]],
     ['while the cache is cut off', 'timeout', [cacheCutOff, request(9, timeout, 2)]],
     ['a quick 500 on a busy machine', 'error', [busy, request(5, status(500))]],
@@ -83,13 +81,23 @@ describe('an error of a service', () => {
     ['stale connections', [fault('power', 2, 3), ...errorsFrom(40, 10)]],
     ['just before a crash', [request(5, reset), event('node-crash', 6, { node: 'n1', exitCode: 1, output: '' })]],
     ['a keep-alive race', [request(5, { ...reset, message: idleConnectionNote })]],
-    ['timeouts under late writes', [lateWrites, request(5, timeout, 2), request(5, status(500, 'lock timeout'))]],
+    ['timeouts under late writes', [lateWrites, request(5, timeout, 2), request(5, status(504))]],
     ['a hidden timeout, and its breaker', [lateWrites, request(5, status(500), 0.25), request(6, status(500))]],
     ['a timeout on a busy machine', [busy, request(5, timeout, 2)]],
     ['a wait for a lock', [request(2, undefined, 0.01, 'acquire'), request(5, timeout, 2, 'acquire')]],
     ['as the cache leaves', [cacheDown, request(4, status(500))]],
     ['while the database is down too', [fault('kill', 2, 20, { nodes: ['cache', 'db'] }), request(9, status(500))]],
   ])('is explained: %s', (_, calls) => expect(check(calls).kinds).toEqual([]));
+
+  it.each([
+    ['a deadlock', 1, { database: { sqlState: '40P01', message: 'Verklemmung' } }, ['unexplained-error']],
+    ['a lock timeout', 0.01, { database: { sqlState: '55P03', message: 'Zeitüberschreitung' } }, []],
+    ['a slow error that mentions a deadlock', 1, { logged: 'Error: gave up to avoid a deadlock' }, []],
+    ['a quick error that mentions a timeout', 0.01, { logged: 'TypeError: no timeout' }, ['unexplained-error']],
+  ])('under late writes depends on its SQLSTATE, not on its wording: %s', (_, forS, details, kinds) => {
+    const response = { time: 5.005e9, request: 'GET /', status: 500, ...details };
+    expect(check([lateWrites, request(5, status(500), forS)], {}, new Map([['n1', [response]]])).kinds).toEqual(kinds);
+  });
 
   it('is a warning if it is a timeout under overload', () => {
     const { kinds, warnings } = check([request(4, undefined, 1), request(5, timeout, 2)]);

@@ -113,6 +113,7 @@ const systems = [
 
   styled('transfers', 'ok-ordered', 'bank'),
   styled('transfers', 'bad-deadlock', 'bank'),
+  styled('transfers', 'bad-hidden-deadlock', 'bank'),
   ...['ok-graceful', 'ok-abrupt', 'bad-errors', 'bad-early-exit', 'bad-pool-first', 'bad-no-exit'].map((style) =>
     styled('deployed', style, 'unique-ids'),
   ),

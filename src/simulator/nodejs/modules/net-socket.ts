@@ -505,6 +505,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   #onData(bytes: Uint8Array): void {
     this.trace('received', bytes);
+    this.#host.simProcess.servers?.onData(this, bytes);
     this.#host.activeSocket = this;
     this.#refreshTimers();
     this.#receivedNs = this.#host.simProcess.machine.clock.nowNs();

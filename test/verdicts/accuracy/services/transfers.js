@@ -18,6 +18,10 @@ async function transfer(from, to, amount) {
     client.release();
     return true;
   } catch (error) {
+    if (process.env.STYLE === 'bad-hidden-deadlock') {
+      await client.query('ROLLBACK').finally(() => client.release(error));
+      throw new Error('Internal server error');
+    }
     client.release(error);
     throw error;
   }
