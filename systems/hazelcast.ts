@@ -78,6 +78,7 @@ function xmlConfig(cluster: ClusterInfo): string {
  */
 export default defineSystem({
   name: 'hazelcast',
+  kind: 'replicated',
   options: { version: { summary: 'the library version', default: '3.12.13', values: ['3.8.3', '3.12.13'] } },
   image: ({ version }) => ({ conda: ['openjdk=8'], files: { '/opt/hazelcast.jar': download(version) } }),
   command: () => [

@@ -30,6 +30,7 @@ const peerPort = 7000;
  */
 export default defineSystem<'program' | 'folder' | 'packages' | 'consistency-model' | 'topology'>({
   name: 'maelstrom',
+  kind: 'replicated',
   options: {
     program: { summary: 'a Linux binary, a script or a jar, relative to the working directory', default: '' },
     folder: {

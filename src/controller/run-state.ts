@@ -208,7 +208,7 @@ export class Run {
       node,
       timeoutMs,
       requests,
-      isService: this.options.system.service !== undefined,
+      isService: this.options.system.kind === 'service',
       lostMs: () => this.machine.lostMs,
       open: () => clientFactory(testedNode, plan),
       isStarting: () => startingClients.has(testedNode),

@@ -10,6 +10,7 @@ import type { SystemDefinition } from './definition.ts';
 import { expectedImage, imageSchema, systemSchema } from './definition-schema.ts';
 import { isWorker } from './dependencies.ts';
 import type { ImageSource } from './image.ts';
+import { kindOf } from './kind.ts';
 
 /**
  * Validates and returns the definition of a system under test. Throws a UsageError that lists every
@@ -70,6 +71,9 @@ function* systemConflicts(definition: unknown): Iterable<string> {
   if (isRecord(dependencies)) {
     for (const [name, dependency] of Object.entries(dependencies)) {
       yield* dependencyConflicts(name, recordOf(dependency));
+      if (recordOf(dependency)['optional'] === true && kindOf(definition) === 'replicated') {
+        yield `dependencies.${name}.optional requires kind: 'service', since only a service's errors are checked`;
+      }
     }
     yield* workerConflicts(dependencies, existingNodes);
   }

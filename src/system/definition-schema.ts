@@ -20,6 +20,7 @@ import {
 import { recordOf } from '../base/value-checks.ts';
 import type { Readiness, SystemDefinition, SystemOption } from './definition.ts';
 import type { HookedDependency } from './dependencies.ts';
+import { systemKinds } from './kind.ts';
 import type { HookedObserver } from './observer.ts';
 import type { SystemTuning } from './tuning.ts';
 
@@ -149,6 +150,7 @@ const tuning = objectOf<SystemTuning>({
 
 export const systemSchema = objectOf<SystemDefinition>({
   name: simpleName,
+  kind: v.optional(v.picklist(systemKinds, "'replicated' or 'service'")),
   port,
   clients: v.pipe(functionsByName, v.minSize(1, 'one or more, such as { register }')),
   ...programFields,

@@ -29,6 +29,12 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly name: string;
   /**
+   * The nodes of a `replicated` system keep copies of its data, and may fail or drop requests
+   * without a fault, as in an election. A `service` must answer every request, and each of its
+   * errors needs an explanation. Defaults to `replicated` if there is a `status`, else `service`.
+   */
+  readonly kind?: 'replicated' | 'service';
+  /**
    * Options specific to this system. Users set them with `--option name=value`, and the
    * definition's functions read them from `cluster.options`.
    */
@@ -157,12 +163,9 @@ export interface SystemDefinition<Options extends string = string> {
   /** Patterns for lines that look like crash messages but are harmless. */
   readonly ignorePatterns?: readonly RegExp[];
   /**
-   * Patterns for the errors that a service may return without a fault, such as
+   * Patterns for the errors that the system may return without a fault, such as
    * `/status 503.*could not serialize/`. They are matched against messages as summaries show them.
-   * Any other 5xx, lost connection or timeout that no fault explains makes a run invalid.
-   *
-   * A system is a service if it has no `status`, and two of these: a `program`, `dependencies`,
-   * and at most two `nodes`. This field makes any system one, even if it is empty.
+   * In a service, any other 5xx, lost connection or timeout that no fault explains is an anomaly.
    */
   readonly expectedErrors?: readonly RegExp[];
   /**

@@ -6,6 +6,8 @@ import { defineSystem, type TestedNode } from 'raft-chaos';
  */
 export default defineSystem({
   name: 'my-system',
+  // Or 'service', if the nodes are no replicas of each other and must never fail without a fault.
+  kind: 'replicated',
   nodes: 3,
 
   // The image of the nodes. Any image works without changes. Alternatives:

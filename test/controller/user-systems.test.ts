@@ -35,6 +35,10 @@ it('takes nodes, faults and guarantee from the system definition', () => {
     overridden: [],
     guarantee: 'snapshot-isolation',
     failoverMs: 15_000,
+    kind: 'service',
+    expectedErrors: [],
+    optionalDependencies: [],
+    fallbackMs: 3000,
     timing: null,
     dependencies: [],
   });

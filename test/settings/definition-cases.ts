@@ -158,6 +158,11 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
     expect(kinds(await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`))).toEqual(['assertion']);
   },
+  kind: async ({ probe }) => {
+    const failing = (kind: string) => probe(`environment: () => ({ FAIL: '503' }), kind: '${kind}'`);
+    expect(kinds(await failing('service'))).toContain('unexplained-error');
+    expect(kinds(await failing('replicated'))).not.toContain('unexplained-error');
+  },
   expectedErrors: async ({ probe }) => {
     const failing = (pattern: string) => probe(`environment: () => ({ FAIL: '503' }), expectedErrors: [${pattern}]`);
     expect(kinds(await failing('/status 503/'))).toEqual([]);

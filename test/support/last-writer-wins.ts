@@ -12,6 +12,7 @@ interface Entry {
  */
 export default defineSystem({
   name: 'last-writer-wins',
+  kind: 'replicated',
   port: 80,
   simulate: async ({ node, cluster, clock, server, client }) => {
     const store = new Map<string, Entry>();

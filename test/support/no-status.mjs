@@ -8,4 +8,4 @@ async function changeMembers({ name }) {
   }
 }
 
-export default defineSystem({ ...leaderOnly, status: undefined, actions: { changeMembers } });
+export default defineSystem({ ...leaderOnly, kind: 'replicated', status: undefined, actions: { changeMembers } });

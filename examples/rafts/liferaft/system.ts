@@ -15,6 +15,7 @@ import { defineSystem } from 'raft-chaos';
 
 export default defineSystem({
   name: 'liferaft',
+  kind: 'replicated',
   program: './server.js',
   options: {
     log: { summary: 'the replicated log implementation', default: 'liferaft', values: ['liferaft', 'raft-chaos'] },

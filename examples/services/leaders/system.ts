@@ -15,6 +15,7 @@ import { defineSystem, redis } from 'raft-chaos';
 
 export default defineSystem({
   name: 'leaders',
+  kind: 'service',
   program: './server.js',
   port: 3000,
   nodes: 3,

@@ -76,7 +76,7 @@ export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; 
   const reason =
     anomalies.total === 0
       ? 'no error was unexplained'
-      : `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy}`;
+      : `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
   return {
     result: { valid: anomalies.total === 0, reason, ...anomalies.result() },
     warnings: unexplained.length < suspects.length ? [overloadWarning] : [],

@@ -37,7 +37,7 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
     const sentence = `${problem} after ${wait} without faults.`;
     found.add('hang', index, () => ({ sentence, operations: [index], nodes: [node], details: { startNs } }));
   }
-  const reason = `${plural(found.total, 'request or job', 'requests or jobs')} never ended`;
+  const reason = `${plural(found.total, 'request or job', 'requests or jobs')} never ended; if the nodes are replicas that may drop requests, set kind: 'replicated'`;
   return found.total === 0 ? null : { valid: false, reason, ...found.result() };
 }
 

@@ -2,7 +2,8 @@
 
 import { formatAddress } from '../../base/ports/network.ts';
 import type { MemoryNetwork } from '../../simulator/world/network.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
+import { kindOf } from '../../system/kind.ts';
+import type { SimOptions } from './options.ts';
 
 const timeoutsPerDisconnect = 4;
 
@@ -17,18 +18,11 @@ export function createDisconnectPolicy(mustRespond: () => boolean): () => boolea
 }
 
 /**
- * Says why a request may rightly never end, or returns null if each must. Replicas may drop one
- * when the leader changes, and rely on the client to retry it.
+ * Whether every request must end. Replicas may drop one when the leader changes, and rely on the
+ * client to retry it.
  */
-export function whyRequestsMayHang(
-  { system, nodes, mayBlock }: { system: SystemDefinition; nodes: readonly string[]; mayBlock?: boolean },
-  network: MemoryNetwork,
-): string | null {
-  if (mayBlock) {
-    return "this workload's operations may block";
-  }
-  const hasPeer = (from: string) => nodes.some((to) => to !== from && network.portsUsed(from, to).length > 0);
-  return system.status !== undefined || nodes.some(hasPeer) ? 'the nodes may be replicas of each other' : null;
+export function mustRequestsEnd({ system, mayBlock }: Pick<SimOptions, 'system' | 'mayBlock'>): boolean {
+  return kindOf(system) === 'service' && !mayBlock;
 }
 
 /**

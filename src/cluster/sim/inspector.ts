@@ -7,7 +7,7 @@ import { dependenciesOf } from '../../system/dependencies.ts';
 import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import type { Inspector, PendingWork } from '../inspector.ts';
-import { findHalfOpenConnection, whyRequestsMayHang } from './hangs.ts';
+import { findHalfOpenConnection, mustRequestsEnd } from './hangs.ts';
 import { Listeners } from './listeners.ts';
 import type { SimOptions } from './options.ts';
 import type { Observers, SimNode } from './sim-node.ts';
@@ -118,7 +118,7 @@ export class SimInspector implements Inspector {
   }
 
   #mustRespond(): boolean {
-    return whyRequestsMayHang(this.#options, this.#world.network) === null;
+    return mustRequestsEnd(this.#options);
   }
 
   #createMonitor(): ClusterMonitor | null {

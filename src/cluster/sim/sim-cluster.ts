@@ -19,9 +19,9 @@ import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, isSupervised, programOf } from '../../system/dependencies.ts';
+import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
-import { isService } from '../../system/service.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import {
@@ -43,7 +43,7 @@ import { simulatedBreakpoints } from './breakpoints.ts';
 import { SimClients } from './clients.ts';
 import { collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
-import { whyRequestsMayHang } from './hangs.ts';
+import { mustRequestsEnd } from './hangs.ts';
 import { SimInspector } from './inspector.ts';
 import { LateWrites } from './late-writes.ts';
 import { sampleLatencyNs } from './latency.ts';
@@ -275,7 +275,7 @@ export class SimCluster implements Cluster {
     return this.clock.promise((resolve) => {
       const kill = (): void => node.stop('killed');
       let killTimer = this.clock.setTimer(terminationGraceMs, () => {
-        if (node.hasClosedServer && isService(this.system)) {
+        if (node.hasClosedServer && kindOf(this.system) === 'service') {
           killTimer = this.clock.setTimer(drainingGraceMs - terminationGraceMs, kill);
         } else {
           kill();
@@ -370,11 +370,12 @@ export class SimCluster implements Cluster {
 
   /** Returns whether the request that has just timed out must still end. Warns if not. */
   #onRequestTimeout(): boolean {
-    const excuse = whyRequestsMayHang(this.#options, this.#world.network);
-    if (excuse !== null && isService(this.system)) {
-      this.#warnings.add(`requests that timed out were not checked for hangs, because ${excuse}`);
+    if (this.#options.mayBlock && kindOf(this.system) === 'service') {
+      this.#warnings.add(
+        "requests that timed out were not checked for hangs, because this workload's operations may block",
+      );
     }
-    return excuse === null;
+    return mustRequestsEnd(this.#options);
   }
 
   #createPartitionFaults(): PartitionFaults {

@@ -155,8 +155,8 @@ function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine:
 function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const logs = lastEvent(history, 'node-logs');
   const driverErrors = checkDriverErrors(history);
-  const expectedErrors = spec.system.service?.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
-  const hangs = checkHangs(history, expectedErrors ?? []);
+  const expectedErrors = spec.system.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+  const hangs = checkHangs(history, expectedErrors);
 
   const checkers: Record<string, Checker> = {};
   if (hasFinalChecks(spec)) {

@@ -1,5 +1,5 @@
 // The checks that only services get. A replicated system may fail requests without any fault, as
-// in an election, so only its progress is checked.
+// in an election, so its errors are only listed.
 
 import { redact } from '../../base/secrets/secrets.ts';
 import type { Checker } from '../../checker/compose.ts';
@@ -17,6 +17,7 @@ import type { MachineLoad } from '../../checker/health/machine.ts';
 import { checkShutdowns, shutdownWarnings } from '../../checker/health/shutdowns.ts';
 import type { ErrorGroup } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
+import { isBuiltIn } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 interface ServiceChecks {
@@ -31,23 +32,29 @@ export function checkService(
   machine: MachineLoad,
   serverErrors: ServerErrors | undefined,
 ): ServiceChecks {
-  const { service, failoverMs } = spec.system;
-  if (service === undefined) {
+  const { system } = spec;
+  // Raft's invariants cover the built-in node's errors, so a list of them would only be noise.
+  if (system.kind === 'replicated' && (spec.watched || isBuiltIn(spec))) {
     return { checkers: {}, warnings: [] };
   }
 
   const requests = requestsOf(history);
   const failures = failedRequests(requests, serverErrors, redact);
-  const expected = service.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+  const errors = groupErrors(failures);
+  if (system.kind === 'replicated') {
+    return { checkers: {}, warnings: [], errors };
+  }
+
+  const expected = system.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
   const run: ServiceRun = {
     history,
     successes: requests.filter(({ completion }) => completion.type === 'ok'),
     failures: failures.filter((failure) => !isExpected(failure, expected)),
-    disruptions: disruptionsOf(history, { nodes: spec.nodes, ...service }),
+    disruptions: disruptionsOf(history, { nodes: spec.nodes, ...system }),
     machine,
     opTimeoutNs: spec.opTimeoutMs[0] * 1e6,
-    recoveryNs: Math.max(spec.recoveryTimeoutMs, failoverMs ?? 0) * 1e6,
-    failoverNs: service.fallbackMs * 1e6,
+    recoveryNs: Math.max(spec.recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6,
+    failoverNs: system.fallbackMs * 1e6,
   };
 
   const { result, warnings } = checkErrors(run);
@@ -55,7 +62,7 @@ export function checkService(
   return {
     checkers: { errors: () => result, ...(shutdowns && { shutdowns: () => shutdowns }) },
     warnings: [...warnings, ...shutdownWarnings(run, { isSimulated: spec.backend === 'sim' })],
-    errors: groupErrors(failures),
+    errors,
   };
 }
 

@@ -44,7 +44,7 @@ export async function startCluster(run: Run): Promise<boolean> {
   const { cluster, options, interrupt, machine } = run;
   cluster.onCrash((crash) => recordEvent(run.record, 'node-crash', crash, { node: crash.node }));
   cluster.inspector?.onRuleViolation((violation) => recordViolation(run, violation));
-  if (options.system.service !== undefined) {
+  if (options.system.kind === 'service') {
     cluster.inspector?.onShutdown((shutdown) => recordEvent(run.record, 'shutdown', shutdown, { node: shutdown.node }));
   }
 

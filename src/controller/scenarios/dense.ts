@@ -5,7 +5,7 @@ import type { Range } from '../../base/duration.ts';
 import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
-import { isReplicated, type Plan, type Scenario, type ScenarioContext, type Turn } from './scenario.ts';
+import { hasSpareReplica, type Plan, type Scenario, type ScenarioContext, type Turn } from './scenario.ts';
 
 /** The kinds of dense faults, each with the options of which a run draws one set. */
 const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
@@ -71,7 +71,7 @@ export function combining(
     choices.map((texts) => texts.map(parseNemesis).filter(({ name }) => allows(context, name)));
   return {
     isDense: true,
-    applies: (context) => isReplicated(context) && allowed(context).every((specs) => specs.length > 0),
+    applies: (context) => hasSpareReplica(context) && allowed(context).every((specs) => specs.length > 0),
     plan: (turn) => densePlan(turn, allowed(turn).map(turn.random.pick)),
   };
 }

@@ -4,14 +4,14 @@
 import { faultVerbs } from '../../nemesis/paced/hard-case.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import { allowedFaults, allows, isSchedulable } from './allowed-faults.ts';
-import { isReplicated, type Plan, type ScenarioContext, type SystemConfig, type Turn } from './scenario.ts';
+import { hasSpareReplica, type Plan, type ScenarioContext, type SystemConfig, type Turn } from './scenario.ts';
 
 /** A shorter run may have no time to wait for a reaction. Each nemesis gets one timed fault. */
 const minPacedMs = 10_000;
 
 /** Only a replicated system reacts to a fault. Others just wait for its end. */
 export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
-  return isReplicated(config) && timeLimitMs >= minPacedMs;
+  return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
 }
 
 export function isPaced(spec: NemesisSpec, config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs: number) {

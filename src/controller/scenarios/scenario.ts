@@ -5,6 +5,7 @@ import type { Random } from '../../base/random.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
+import { kindOf } from '../../system/kind.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import type { derivedOptions, plainOptions } from '../spec/run-options.ts';
@@ -73,9 +74,9 @@ export interface Plan extends Settings {
   readonly transactions?: WorkloadOptions;
 }
 
-/** Whether the nodes keep the data themselves, and are enough for a majority to outlive one. */
-export function isReplicated({ system, nodeCount }: Pick<SystemConfig, 'system' | 'nodeCount'>): boolean {
-  return nodeCount > 2 && dependenciesOf(system).size === 0;
+/** Whether the nodes are replicas, and are enough for a majority to outlive one. */
+export function hasSpareReplica({ system, nodeCount }: Pick<SystemConfig, 'system' | 'nodeCount'>): boolean {
+  return kindOf(system) === 'replicated' && nodeCount > 2;
 }
 
 /** The number of nodes and dependencies. */

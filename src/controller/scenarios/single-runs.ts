@@ -21,7 +21,7 @@ import {
   withNemesisOptions,
 } from './allowed-faults.ts';
 import { setsPace } from './pace.ts';
-import { isReplicated, machineCountOf, type Plan, type Turn } from './scenario.ts';
+import { hasSpareReplica, machineCountOf, type Plan, type Turn } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
 export const defaultFailoverMs = 15_000;
@@ -185,7 +185,7 @@ interface Phase {
  */
 function inPhases(turn: Turn, first: Phase, consensus: Phase | null): Plan | null {
   const own = first.nemeses.filter(({ name }) => allows(turn, name));
-  const second = isReplicated(turn) && allows(turn, 'partition') ? consensus : null;
+  const second = hasSpareReplica(turn) && allows(turn, 'partition') ? consensus : null;
 
   // The second phase takes the whole run if the first has no faults.
   const ownMs = own.length === 0 && second ? 0 : first.durationMs;
@@ -220,7 +220,8 @@ function pacedStandard(turn: Turn): Plan {
   const optional = optionalFaults(turn).filter(({ name }) => !usual.some((spec) => spec.name === name));
   const all = [...usual, ...optional];
   const { timeLimitMs = Math.max(plainOptions.timeLimitMs.default, all.length * usualMsPerKind) } = turn.given;
-  return { nemeses: all.slice(0, Math.max(usual.length, Math.floor(timeLimitMs / minMsPerKind))), timeLimitMs };
+  const fitting = all.slice(0, Math.max(usual.length, Math.floor(timeLimitMs / minMsPerKind)));
+  return { nemeses: withDependencyFaults(fitting, turn.system, timeLimitMs), timeLimitMs };
 }
 
 /** All else that a system supports, unless it lists what it survives. */

@@ -9,7 +9,7 @@
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { optionalDependenciesOf } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
-import { isService } from '../../system/service.ts';
+import { kindOf } from '../../system/kind.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { allowedActions, allows } from './allowed-faults.ts';
 import {
@@ -26,7 +26,7 @@ import {
 } from './dense.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
 import { calm, divergedLogs, heavyLoad, mixed } from './random-faults.ts';
-import { isReplicated, type Scenario, type ScenarioContext } from './scenario.ts';
+import { hasSpareReplica, type Scenario, type ScenarioContext } from './scenario.ts';
 import {
   allResets,
   dependencyRestart,
@@ -132,7 +132,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'catch-up',
     summary: 'each node in turn falls far behind, and returns to many readers',
     mode: 'single',
-    applies: (context) => isUntunedInDocker(context) && isReplicated(context),
+    applies: (context) => isUntunedInDocker(context) && hasSpareReplica(context),
     weight: 1,
     plan: catchUp,
   },
@@ -161,7 +161,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'dense',
     summary: 'many short faults of a few kinds, which start at steps of the protocol',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && allowsDenseFaults(context),
+    applies: (context) => hasSpareReplica(context) && allowsDenseFaults(context),
     weight: 3,
     tunedWeight: 20,
     isDense: true,
@@ -255,13 +255,13 @@ export const scenarios: readonly Scenario[] = [
     weight: 0,
     tunedWeight: 3,
     ...combining(['membership:target=one:shape=absent']),
-    applies: (context) => isReplicated(context) && allows(context, 'membership') && allows(context, 'partition'),
+    applies: (context) => hasSpareReplica(context) && allows(context, 'membership') && allows(context, 'partition'),
   },
   {
     name: 'old-directory',
     summary: 'a follower restarts on an earlier copy of its disk',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && allows(context, 'disk'),
+    applies: (context) => hasSpareReplica(context) && allows(context, 'disk'),
     weight: 0,
     tunedWeight: 2,
     isDense: true,
@@ -271,7 +271,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'disk-errors',
     summary: 'reads, writes and syncs fail for a moment',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && allows(context, 'disk'),
+    applies: (context) => hasSpareReplica(context) && allows(context, 'disk'),
     weight: 0,
     tunedWeight: 8,
     isDense: true,
@@ -281,7 +281,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'planned-changes',
     summary: 'many leadership transfers or membership changes, and no other faults',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && allowsPlannedChanges(context),
+    applies: (context) => hasSpareReplica(context) && allowsPlannedChanges(context),
     weight: 1,
     tunedWeight: 8,
     isDense: true,
@@ -291,7 +291,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'torn-writes',
     summary: 'many power cuts in the middle of writes',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && allows(context, 'power'),
+    applies: (context) => hasSpareReplica(context) && allows(context, 'power'),
     weight: 1,
     tunedWeight: 6,
     isDense: true,
@@ -301,7 +301,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'long-outage',
     summary: 'one fault outlasts the timeouts of connections and requests, and then the cluster must recover',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && allowsDenseFaults(context),
+    applies: (context) => hasSpareReplica(context) && allowsDenseFaults(context),
     weight: 0,
     tunedWeight: 10,
     isDense: true,
@@ -311,7 +311,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'diverged-logs',
     summary: 'an isolated leader with many clients collects entries that its successor must replace',
     mode: 'swarm',
-    applies: (context) => isReplicated(context) && context.system.status !== undefined && allows(context, 'partition'),
+    applies: (context) =>
+      hasSpareReplica(context) && context.system.status !== undefined && allows(context, 'partition'),
     weight: 3,
     tunedWeight: 0,
     plan: divergedLogs,
@@ -419,7 +420,7 @@ export const scenarios: readonly Scenario[] = [
     summary: 'rolling restarts with SIGTERM, while requests are in flight',
     mode: 'swarm',
     applies: (context) =>
-      isService(context.system) && context.system.program !== undefined && allows(context, 'restart'),
+      kindOf(context.system) === 'service' && context.system.program !== undefined && allows(context, 'restart'),
     weight: 1,
     plan: deployment,
   },

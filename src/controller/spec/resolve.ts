@@ -16,8 +16,8 @@ import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { Dependency, SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, optionalDependenciesOf } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
+import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
-import { isService } from '../../system/service.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
@@ -299,14 +299,10 @@ function systemSpec(
   // that is down.
   const assumedFailoverMs = definition.program === undefined && timing === null ? defaultFailoverMs : null;
   const { failoverMs = assumedFailoverMs, expectedErrors = [] } = definition;
-  const service = {
-    expectedErrors: expectedErrors.map(({ source, flags }) => ({ source, flags })),
-    optionalDependencies: optionalDependenciesOf(definition),
-    fallbackMs: definition.failoverMs ?? optionalFailoverMs,
-  };
 
   return {
     name: definition.name,
+    kind: kindOf(definition),
     module,
     options,
     guarantee: ownModel ?? sharedModel ?? models[0] ?? null,
@@ -314,7 +310,9 @@ function systemSpec(
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
     ...(Object.keys(definition.finalChecks ?? {}).length > 0 && { hasFinalChecks: true }),
-    ...(isService(definition) && { service }),
+    expectedErrors: expectedErrors.map(({ source, flags }) => ({ source, flags })),
+    optionalDependencies: optionalDependenciesOf(definition),
+    fallbackMs: definition.failoverMs ?? optionalFailoverMs,
     timing,
     dependencies: [...dependenciesOf(definition).keys()],
   };

@@ -4,6 +4,7 @@ import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
 import { features } from '../../cluster/features.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
+import { type SystemKind, systemKinds } from '../../system/kind.ts';
 import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import type { UnavailableFaults } from '../scenarios/unavailable-faults.ts';
@@ -78,13 +79,11 @@ export interface SystemSpec {
   readonly convergenceMs?: number;
   /** Set if the system has final checks, so that a run that ends before them is not valid. */
   readonly hasFinalChecks?: true;
-  /** Present if every error of the system needs an explanation. */
-  readonly service?: {
-    readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
-    readonly optionalDependencies: readonly string[];
-    /** How long requests may fail when one of those leaves or returns. */
-    readonly fallbackMs: number;
-  };
+  readonly kind: SystemKind;
+  readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
+  readonly optionalDependencies: readonly string[];
+  /** How long requests may fail when one of those leaves or returns. */
+  readonly fallbackMs: number;
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
@@ -157,9 +156,10 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       failoverMs: v.nullable(positive),
       convergenceMs: v.exactOptional(positive),
       hasFinalChecks: v.exactOptional(v.literal(true)),
-      service: v.exactOptional(
-        v.object({ expectedErrors: v.array(pattern), optionalDependencies: v.array(safeName), fallbackMs: positive }),
-      ),
+      kind: v.picklist(systemKinds),
+      expectedErrors: v.array(pattern),
+      optionalDependencies: v.array(safeName),
+      fallbackMs: positive,
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
       dependencies: v.array(safeName),
       servers: v.exactOptional(v.record(safeName, safeName)),

@@ -122,7 +122,7 @@ function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpe
 }
 
 function requireOptionalTargets({ name, options }: NemesisSpec, { system }: RunSpec): void {
-  const isOptional = (node: string) => system.service?.optionalDependencies.includes(node);
+  const isOptional = (node: string) => system.optionalDependencies.includes(node);
   if (name === 'kill' && options['data'] === 'erase' && !options['nodes']?.split('+').every(isOptional)) {
     throw usageError(
       '--nemesis kill:data=erase applies only to optional dependencies',

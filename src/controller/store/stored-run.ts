@@ -534,7 +534,14 @@ class Recorder {
     const isComplete = this.#phase === 'collecting logs';
     const hasNews = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
     const { system, workload, timeLimitMs, seed } = options;
-    const facts = [system.name, describeNodes(options), workload.name, `${timeLimitMs / 1000} s`, `seed ${seed}`];
+    const facts = [
+      system.name,
+      system.kind,
+      describeNodes(options),
+      workload.name,
+      `${timeLimitMs / 1000} s`,
+      `seed ${seed}`,
+    ];
     this.#request.onProgress({
       phase: this.#phase,
       detail: this.#phase === 'running' ? facts.join(' · ') : '',

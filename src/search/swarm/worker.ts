@@ -1,11 +1,9 @@
 // The task that a swarm sends to the pool. It returns a summary, because sending each history back
 // to the main process would be costly.
 
-import { redact } from '../../base/secrets/secrets.ts';
 import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { overloadWarning } from '../../checker/health/errors.ts';
-import { failedRequests, groupErrors, requestsOf } from '../../checker/health/failed-requests.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { waitWarnings } from '../../checker/health/hangs.ts';
 import { abruptExitWarning } from '../../checker/health/shutdowns.ts';
@@ -95,9 +93,7 @@ export default async function executeSwarmTask(
     ],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     outcomes: { ok, fail, info },
-    // A monitor inside the nodes checks their errors, so a list of them would only be noise.
-    errors:
-      results.errors ?? (options.watched ? [] : groupErrors(failedRequests(requestsOf(operations), undefined, redact))),
+    errors: results.errors ?? [],
     hasPassedChecks: hasPassedChecks(results),
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),

@@ -113,10 +113,14 @@ describe('an error of a service', () => {
     ]);
   });
 
-  it('is checked in a replicated system only on request', () => {
-    const replicated = { dependencies: {}, nodes: 3 };
-    expect(check(errorsFrom(5, 1), replicated).checkers).toEqual({});
-    expect(check(errorsFrom(5, 1), { ...replicated, expectedErrors: [] }).kinds).toEqual(['unexplained-error']);
+  it('is only listed in a replicated system, even in one that expects other errors', () => {
+    const { checkers, errors } = check(errorsFrom(5, 1), {
+      kind: 'replicated',
+      dependencies: {},
+      expectedErrors: [/busy/],
+    });
+    expect(checkers).toEqual({});
+    expect(errors).toMatchObject([{ count: 1 }]);
   });
 });
 

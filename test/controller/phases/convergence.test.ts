@@ -8,6 +8,7 @@ import { withDirectory } from '../../cli/command-line.ts';
 function run(workload: string, style: string, guarantee?: string, limits: { convergenceMs?: number } = {}) {
   const system = defineSystem({
     name: 'late',
+    kind: 'replicated',
     program: 'test/support/late-server.ts',
     port: 3000,
     nodes: 3,

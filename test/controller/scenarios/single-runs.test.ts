@@ -15,6 +15,7 @@ import { nemesesIn, requestOf, specOf, type TestRequest } from '../../support/sp
 
 const database = defineSystem({
   name: 'database',
+  kind: 'replicated',
   image: 'database:1',
   port: 5432,
   nodes: 3,

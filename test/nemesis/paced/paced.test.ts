@@ -66,7 +66,11 @@ it('leaves the test of failover to an earlier nemesis with a schedule', async ()
 
 it('is paced by writes without a status', async () => {
   const { status: _status, ...system } = opaque;
-  const { faults, reached } = await run('partition', { system: systemOf(system), nodeCount: 3, timeLimitMs: 18_000 });
+  const { faults, reached } = await run('partition', {
+    system: systemOf({ ...system, kind: 'replicated' }),
+    nodeCount: 3,
+    timeLimitMs: 18_000,
+  });
   expect(reached.size).toBe(0);
   expect(faults.filter((fault) => secondsOf(fault) < 3).length).toBeGreaterThan(0);
   expect(faults.filter((fault) => secondsOf(fault) > 4.9).length).toBeGreaterThan(0);

@@ -57,6 +57,7 @@ it('covers every size, workload and kind of fault, and every pair of faults', ()
 it('draws only workloads and faults that a user-defined system supports', () => {
   const definition = defineSystem({
     name: 'store',
+    kind: 'replicated',
     port: 80,
     simulate: async () => undefined,
     survives: ['partition', 'kill:target=one'],

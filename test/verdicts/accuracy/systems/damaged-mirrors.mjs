@@ -4,6 +4,7 @@ import { method, styled } from './common.mjs';
 export default defineSystem({
   ...styled,
   name: 'damaged-mirrors',
+  kind: 'replicated',
   program: '../services/mirrors.js',
   nodes: 3,
   survives: ['disk:files=*.log', 'kill'],

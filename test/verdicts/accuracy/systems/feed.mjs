@@ -36,6 +36,7 @@ function watch(node) {
 export default defineSystem({
   ...styled,
   name: 'feed',
+  kind: 'replicated',
   program: '../services/feed.js',
   environment: (_, { nodes, options }) => ({ STYLE: options.style, PRIMARY: nodes[0].host }),
   nodes: 3,

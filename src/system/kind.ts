@@ -1,0 +1,9 @@
+import type { SystemDefinition } from './definition.ts';
+
+export const systemKinds = ['replicated', 'service'] as const;
+export type SystemKind = (typeof systemKinds)[number];
+
+/** A service gets more checks, so it is the default for a system that reports no leader. */
+export function kindOf({ kind, status }: Pick<SystemDefinition, 'kind' | 'status'>): SystemKind {
+  return kind ?? (status === undefined ? 'service' : 'replicated');
+}
