@@ -1,7 +1,6 @@
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
-import { importedTraits } from '../history/operation-traits.ts';
 
 /**
  * The anomaly to explain. For the diagram of the whole run, `anomaly` is blank. Times are in
@@ -20,6 +19,8 @@ export interface AnomalyFocus {
   readonly operations: readonly Pair[];
   /** The indices of the invocations and completions that the anomaly cites. */
   readonly cited: ReadonlySet<number>;
+  /** Whether an operation is read-only, according to its workload. */
+  readonly isRead: (operation: Operation) => boolean;
   /** Present if the anomaly is a lack of progress. */
   readonly stall?: Stall | undefined;
 }
@@ -97,9 +98,4 @@ export interface Explanation {
   readonly cause: ExplanationStep | null;
   /** The number of steps in the same period that the page does not show. */
   readonly omitted: { readonly messages: number; readonly others: number };
-}
-
-/** Whether an operation is read-only. */
-export function isRead(operation: Operation): boolean {
-  return importedTraits.isRead(operation);
 }

@@ -1,7 +1,7 @@
 import { addToList } from '../../base/multimap.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
+import type { AnomalyFocus } from '../../system/explanation.ts';
 import type { AppendTrace } from '../trace.ts';
 
 /** A log entry involved in an anomaly. */
@@ -67,10 +67,13 @@ export class CitedEntries {
   /** The log index that a violated rule names, if any. */
   readonly #index: number | undefined;
 
-  constructor({ operations, anomaly, rule, cited }: AnomalyFocus) {
+  constructor({ operations, anomaly, rule, cited, isRead }: AnomalyFocus) {
     this.#cited = cited;
     this.#index = rule?.entry;
-    const writes = operations.map(operationQuery).filter(({ groups }) => groups.length > 0);
+    const writes = operations
+      .filter(({ invocation }) => !isRead(invocation))
+      .map(operationQuery)
+      .filter(({ groups }) => groups.length > 0);
 
     const { message, messages } = anomaly.details ?? {};
     const named: unknown[] = Array.isArray(messages) ? [message, ...messages] : [message];
@@ -164,12 +167,9 @@ function keyOf({ invocation, completion }: Pair): string | null {
   return invocation.key === undefined || completion?.type !== 'ok' ? null : JSON.stringify(invocation.key);
 }
 
-/** The values that an operation wrote, one group for each write. Empty for reads. */
+/** The values that an operation wrote, one group for each write. */
 function valuesWritten(operation: Operation): string[][] {
   const { key, value } = operation;
-  if (isRead(operation)) {
-    return [];
-  }
   if (typeof value === 'string') {
     return [[JSON.stringify(value)]];
   }

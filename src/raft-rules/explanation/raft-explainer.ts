@@ -9,7 +9,7 @@
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
-import { type AnomalyFocus, type ExplanationStep, isRead, type StallCause } from '../../system/explanation.ts';
+import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
 import {
   formatTracedMembers,
@@ -40,6 +40,7 @@ const slowAfterNs = 200e6;
 export class RaftExplainer implements TraceExplainer {
   readonly #emit: (step: ExplanationStep) => void;
   readonly #electionTimeoutNs: number;
+  readonly #isRead: AnomalyFocus['isRead'];
   readonly #context: ExplanationContext;
   readonly #messages: MessageTracker;
   /**
@@ -69,6 +70,7 @@ export class RaftExplainer implements TraceExplainer {
   ) {
     this.#emit = emit;
     this.#electionTimeoutNs = electionTimeoutMs * 1e6;
+    this.#isRead = focus.isRead;
     this.#context = new ExplanationContext(view, new CitedEntries(focus));
     this.#messages = new MessageTracker(this.#context);
     this.#stallActivity = focus.stall === undefined ? null : new StallActivity(view, focus.stall);
@@ -135,7 +137,7 @@ export class RaftExplainer implements TraceExplainer {
     if (node === undefined || invocation.f === 'deliveries') {
       return '';
     }
-    if (isRead(invocation)) {
+    if (this.#isRead(invocation)) {
       return this.#context.describeStaleRead(node, invocation.time ?? 0);
     }
     const [firstCopy] = entries;

@@ -163,7 +163,7 @@ export class ExplanationBuilder {
   }
 
   addInvocation(pair: Pair): void {
-    const step = requestStep(pair);
+    const step = requestStep(pair, this.#focus);
     if (step !== null) {
       this.#addStep({ ...step, priority: 1, isCited: true });
     }
@@ -171,7 +171,7 @@ export class ExplanationBuilder {
 
   /** Adds a response to a client. It is a violation if it contradicts the traces, or is stale. */
   addCompletion(pair: Pair): void {
-    const step = responseStep(this.#withTracedResponder(pair), this.#focus.anomaly);
+    const step = responseStep(this.#withTracedResponder(pair), this.#focus);
     this.#nowNs = Math.max(this.#nowNs, step.timeNs);
 
     // The conflict is a clause that continues the step's text. It is empty if there is none.

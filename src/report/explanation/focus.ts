@@ -5,7 +5,8 @@ import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
-import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
+import { traitsOf } from '../../history/operation-traits.ts';
+import type { AnomalyFocus } from '../../system/explanation.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { stallOf, stallOfUnknown } from './stall.ts';
 
@@ -28,6 +29,7 @@ export function chooseFocus(
   operations: readonly Operation[],
   allPairs: readonly Pair[],
 ): AnomalyFocus {
+  const isRead = readTestOf(operations);
   const cited = new Set(anomaly.operations);
   const pairs = allPairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index)));
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
@@ -41,7 +43,7 @@ export function chooseFocus(
   const lastNs = operations.at(-1)?.time ?? 0;
   const timestamps = [...times, ...starts, ...ends];
   // In a log, no write replaces another, so the other writes to a key explain nothing.
-  const related = logPositionOf(anomaly) === null ? relatedWrites(anomaly, allPairs, clientPairs) : [];
+  const related = logPositionOf(anomaly) === null ? relatedWrites(anomaly, allPairs, clientPairs, isRead) : [];
 
   const untilNs = timestamps.length === 0 ? lastNs : Math.max(...timestamps);
   const stall = stallOf(anomaly, operations, untilNs);
@@ -52,6 +54,7 @@ export function chooseFocus(
     fromNs: timestamps.length === 0 ? lastNs : Math.min(...timestamps),
     untilNs: Math.max(untilNs, stall?.untilNs ?? untilNs),
     rule,
+    isRead,
     operations: [...related, ...clientPairs],
     cited: new Set(clientPairs.flatMap(indicesOf)),
   };
@@ -66,14 +69,20 @@ export function unknownVerdictFocus(results: Results, operations: readonly Opera
   }
   const anomaly = { kind: 'unknown', sentence: results.summary, operations: [] };
   const { fromNs, untilNs } = stall;
-  return [{ anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set() }];
+  return [
+    { anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set(), isRead: readTestOf(operations) },
+  ];
 }
 
 /**
  * Returns the focus for the diagram of the whole run. It follows a sample of each finding's
  * operations as closely as an explanation would.
  */
-export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly Pair[]): AnomalyFocus {
+export function wholeRunFocus(
+  findings: readonly Finding[],
+  history: readonly Operation[],
+  allPairs: readonly Pair[],
+): AnomalyFocus {
   const sampled = new Set(findings.flatMap(({ operations }) => sampleEvenly(operations)));
   const operations = allPairs.filter(
     (pair) => pair.invocation.process !== 'nemesis' && indicesOf(pair).some((index) => sampled.has(index)),
@@ -82,7 +91,20 @@ export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly P
 
   // The whole run has no single anomaly, so it gets one that matches nothing.
   const anomaly = { kind: '', sentence: '', operations: [] };
-  return { anomaly, fromNs: 0, untilNs: Number.POSITIVE_INFINITY, rule: null, operations, cited };
+  return {
+    anomaly,
+    fromNs: 0,
+    untilNs: Number.POSITIVE_INFINITY,
+    rule: null,
+    operations,
+    cited,
+    isRead: readTestOf(history),
+  };
+}
+
+function readTestOf(history: readonly Operation[]): AnomalyFocus['isRead'] {
+  const traits = traitsOf(history);
+  return (operation) => traits.isRead(operation);
 }
 
 function sampleEvenly(indices: readonly number[]): number[] {
@@ -95,7 +117,12 @@ function sampleEvenly(indices: readonly number[]): number[] {
  * show where the values in its reads came from. If the anomaly already cites writes, another write
  * is added only if a cited read returned its value.
  */
-function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: readonly Pair[]): Pair[] {
+function relatedWrites(
+  { details }: Anomaly,
+  allPairs: readonly Pair[],
+  cited: readonly Pair[],
+  isRead: AnomalyFocus['isRead'],
+): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
   const writes = cited.filter(({ invocation }) => !isRead(invocation));
   const citesWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
@@ -107,18 +134,17 @@ function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: r
 
   const untilNs = Math.max(...cited.map(({ invocation, completion }) => (completion ?? invocation).time ?? 0));
   const earlierWrites = allPairs
-    .filter(({ invocation }) => invocation.process !== 'nemesis' && keysWritten(invocation).includes(key))
+    .filter(
+      ({ invocation }) =>
+        invocation.process !== 'nemesis' && !isRead(invocation) && keysWritten(invocation).includes(key),
+    )
     .filter(({ invocation, completion }) => completion?.type !== 'fail' && (invocation.time ?? 0) <= untilNs);
   const uncited = earlierWrites.filter((pair) => !cited.includes(pair));
   const related = needsValue ? uncited.filter(({ invocation }) => valuesRead.has(writtenValue(invocation))) : uncited;
   return related.slice(-maxRelatedWrites);
 }
 
-function keysWritten(operation: Operation): readonly unknown[] {
-  const { key, value } = operation;
-  if (isRead(operation)) {
-    return [];
-  }
+function keysWritten({ key, value }: Operation): readonly unknown[] {
   if (key !== undefined || !Array.isArray(value)) {
     return [key];
   }

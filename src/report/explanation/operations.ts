@@ -2,13 +2,14 @@
 
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import type { Anomaly } from '../../checker/verdict.ts';
 import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
-import { type ExplanationStep, isRead } from '../../system/explanation.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import { isDeliveries, previewValue } from '../format.ts';
 import { describeLogRequest, describeLogResult } from '../log/log-text.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { resultHighlights } from '../sections/cited-operations.ts';
+
+type Focus = Pick<AnomalyFocus, 'anomaly' | 'isRead'>;
 
 export const maxValueLength = 80;
 
@@ -19,10 +20,10 @@ export const maxValueLength = 80;
 const slowReadNs = 200e6;
 
 /** Returns the step in which a client sends its request, or null for a fast read. */
-export function requestStep({ invocation, completion }: Pair): ExplanationStep | null {
+export function requestStep({ invocation, completion }: Pair, { isRead }: Focus): ExplanationStep | null {
   const { index, node, time = 0 } = invocation;
   // Calls that only move a cursor have no result that would describe them.
-  const movesCursor = ['assign', 'seek', 'watch'].includes(invocation.f);
+  const movesCursor = ['assign', 'seek', 'watch', 'compact'].includes(invocation.f);
   if (isRead(invocation) && !movesCursor && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) {
     return null;
   }
@@ -32,10 +33,10 @@ export function requestStep({ invocation, completion }: Pair): ExplanationStep |
 /**
  * Returns the step in which an operation completes. Only a success proves that a node responded.
  */
-export function responseStep(pair: Pair, anomaly: Anomaly): ExplanationStep {
+export function responseStep(pair: Pair, focus: Focus): ExplanationStep {
   const { invocation, completion } = pair;
   const step = operationStep((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
-  const text = describeResponse(pair, anomaly);
+  const text = describeResponse(pair, focus);
   return completion?.type === 'ok' ? { ...step, client: 'response', text } : { ...step, text };
 }
 
@@ -62,7 +63,7 @@ function describeRequest(invocation: Operation): string {
  * Describes the response to a request, such as `n1 responds to client 3: ok`. For a read, also
  * explains how the response relates to the anomaly.
  */
-function describeResponse(pair: Pair, anomaly: Anomaly): string {
+function describeResponse(pair: Pair, { anomaly, isRead }: Focus): string {
   const { invocation, completion } = pair;
   const { process, key, node: asked } = invocation;
   const responder = responderOf(pair) ?? 'the node';
@@ -76,7 +77,7 @@ function describeResponse(pair: Pair, anomaly: Anomaly): string {
     return `The request of client ${process} fails: ${error}`;
   }
 
-  const result = formatResult({ invocation, completion });
+  const result = formatResult(pair, isRead(invocation));
   if (!isRead(invocation)) {
     return `${node} responds to client ${process}: ${result}`;
   }
@@ -85,7 +86,7 @@ function describeResponse(pair: Pair, anomaly: Anomaly): string {
   return `${node} responds to client ${process}${subject} ${details}`;
 }
 
-function formatResult({ invocation, completion }: Pair): string {
+function formatResult({ invocation, completion }: Pair, isRead: boolean): string {
   const value = completion?.value;
   if (isDeliveries(value)) {
     if (value.messages.length === 0) {
@@ -99,7 +100,7 @@ function formatResult({ invocation, completion }: Pair): string {
   }
   const logResult = describeLogResult({ invocation, completion });
   if (logResult !== null) {
-    return isRead(invocation) ? logResult : `ok, ${logResult}`;
+    return isRead ? logResult : `ok, ${logResult}`;
   }
 
   // A result that only repeats the request says nothing, unless it is the null that a read found.

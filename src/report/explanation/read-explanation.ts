@@ -72,7 +72,7 @@ export async function readDiagram(
   const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
   const focuses = examples.map((anomaly) => chooseFocus(anomaly, operations, pairs));
   const explained = [...focuses, ...unknownVerdictFocus(results, operations)].map(createFeed);
-  const wholeRun = createFeed(wholeRunFocus(results.findings, pairs));
+  const wholeRun = createFeed(wholeRunFocus(results.findings, operations, pairs));
   const sampler = new StepSampler(run, wholeRun.focus);
 
   // How far the traces were read: 0 if there are none, and null if to their end.

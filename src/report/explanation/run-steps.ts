@@ -56,12 +56,12 @@ export class StepSampler {
       if (invocation.process === 'nemesis' || this.#focus.cited.has(invocation.index)) {
         continue;
       }
-      const request = isNear(invocation.time) ? requestStep(pair) : null;
+      const request = isNear(invocation.time) ? requestStep(pair, this.#focus) : null;
       if (request !== null) {
         this.add([request]);
       }
       if (completion !== null && isNear(completion.time)) {
-        this.add([responseStep(pair, this.#focus.anomaly)]);
+        this.add([responseStep(pair, this.#focus)]);
       }
     }
   }

@@ -10,7 +10,7 @@ import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord, tryParseJson } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type AnomalyFocus, type ExplanationStep, isRead, type StallCause } from '../../system/explanation.ts';
+import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
 import { findRace, isStatement } from './races.ts';
@@ -150,7 +150,7 @@ class TrafficExplainer implements TraceExplainer {
     const answered = this.#clientRequests.filter((request) => succeededDuring(pair, request));
 
     // Prefer the requests that mention the value that was written.
-    const hasValue = matchesAny(isRead(invocation) ? [] : wordsOf(invocation.value));
+    const hasValue = matchesAny(this.#focus.isRead(invocation) ? [] : wordsOf(invocation.value));
     const withValue = answered.filter(({ message }) => hasValue(message.text));
     const candidates = withValue.length > 0 ? withValue : answered;
     const nodes = new Set(candidates.map(({ receiver }) => receiver));
@@ -162,7 +162,7 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   describeConflict({ invocation }: Pair): string {
-    const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !isRead(invocation);
+    const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !this.#focus.isRead(invocation);
     if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) {
       return '';
     }
@@ -221,8 +221,10 @@ class TrafficExplainer implements TraceExplainer {
   /** A reader has missed a write only if it had lost its subscription by then. */
   #findLostSubscription(): Cause | null {
     const { operations, untilNs } = this.#focus;
-    const readers = operations.flatMap(({ invocation }) => (isRead(invocation) ? (invocation.node ?? []) : []));
-    const lastWrite = operations.findLast(({ invocation }) => !isRead(invocation));
+    const readers = operations.flatMap(({ invocation }) =>
+      this.#focus.isRead(invocation) ? (invocation.node ?? []) : [],
+    );
+    const lastWrite = operations.findLast(({ invocation }) => !this.#focus.isRead(invocation));
     return this.#subscriptions.findLost(readers, lastWrite?.completion?.time ?? untilNs, untilNs);
   }
 

@@ -16,6 +16,7 @@ import { responseStep } from '../../../src/report/explanation/operations.ts';
 import { readDiagram } from '../../../src/report/explanation/read-explanation.ts';
 import { StepSampler } from '../../../src/report/explanation/run-steps.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../../src/system/explanation.ts';
+import { isRead } from '../../support/reads.ts';
 import { simulate } from '../../support/simulate.ts';
 import { drawnSpecOf, specOf } from '../../support/spec.ts';
 import { lostRun } from '../fixture-run.ts';
@@ -50,7 +51,15 @@ type TimedEvent = readonly [ms: number, node: string, event: Untimed<TraceEvent>
 const nodes = ['n1', 'n2', 'n3'];
 const anomaly: Anomaly = { kind: 'lost', sentence: 'A message was lost.', operations: [0, 1] };
 
-const emptyFocus: AnomalyFocus = { anomaly, fromNs: 0, untilNs: 0, rule: null, operations: [], cited: new Set() };
+const emptyFocus: AnomalyFocus = {
+  anomaly,
+  fromNs: 0,
+  untilNs: 0,
+  rule: null,
+  isRead,
+  operations: [],
+  cited: new Set(),
+};
 
 function builderFor(focus: AnomalyFocus): ExplanationBuilder {
   return new ExplanationBuilder(
@@ -81,6 +90,7 @@ function explain(
     fromNs: 0,
     untilNs,
     rule: null,
+    isRead,
     operations: [operation],
     cited: new Set([0]),
     ...more,
@@ -432,7 +442,7 @@ describe('an explanation', () => {
   it('names the node that responded if another got the request', () => {
     const { invocation } = writing(1, 2);
     const completion = { ...invocation, type: 'ok', node: 'n3' } as const;
-    const step = responseStep({ invocation, completion }, anomaly);
+    const step = responseStep({ invocation, completion }, { anomaly, isRead });
     expect(step.nodes).toEqual(['n3']);
     expect(step.text).toMatchSnapshot();
   });
@@ -440,7 +450,9 @@ describe('an explanation', () => {
   it('keeps the key of a read apart from its result', () => {
     const invocation = { ...writing(1, 2).invocation, f: 'read', key: 'k2', value: null };
     const completion = { ...invocation, type: 'ok', value: 5 } as const;
-    expect(responseStep({ invocation, completion }, anomaly).text).toBe("n1 responds to client 4's read of k2 with 5");
+    expect(responseStep({ invocation, completion }, { anomaly, isRead }).text).toBe(
+      "n1 responds to client 4's read of k2 with 5",
+    );
   });
 
   it('shows a crashed node as running again once it sends a message', () => {

@@ -7,6 +7,7 @@ import { renderHistoryReport } from '../../../src/report/history-page.ts';
 import { logDiagram } from '../../../src/report/log/log-diagram.ts';
 import { LogIndex } from '../../../src/report/log/log-rows.ts';
 import { describeOperation, indexPairs } from '../../../src/report/sections/cited-operations.ts';
+import { isRead } from '../../support/reads.ts';
 import {
   broadcast,
   type Call,
@@ -105,7 +106,11 @@ describe('calls on logs', () => {
     ]);
     const anomaly = { kind: 'gap', sentence: '', operations: [], details: { key: 'k', position: 3, message: 'v3' } };
     const texts = clientPairs(history).map((pair) =>
-      [describeOperation(pair), requestStep(pair)?.text ?? '(a read)', responseStep(pair, anomaly).text].join('\n  '),
+      [
+        describeOperation(pair),
+        requestStep(pair, { anomaly, isRead })?.text ?? '(a read)',
+        responseStep(pair, { anomaly, isRead }).text,
+      ].join('\n  '),
     );
     expect(texts.join('\n')).toMatchSnapshot();
   });
@@ -113,7 +118,7 @@ describe('calls on logs', () => {
   it('say that a read found null, although its request had that value too', () => {
     const [pair] = clientPairs(historyOf([[{ process: 0, f: 'read', value: null }]]));
     const anomaly = { kind: 'stale-read', sentence: '', operations: [], details: {} };
-    expect(responseStep(pair!, anomaly).text).toContain('client 0: null');
+    expect(responseStep(pair!, { anomaly, isRead }).text).toContain('client 0: null');
   });
 
   it.each(['send', 'poll', 'update', 'events'])('are not confused with the %s of another workload', (f) => {

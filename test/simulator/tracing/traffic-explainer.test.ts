@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Operation, Pair } from '../../../src/history/operation.ts';
 import { trafficObserver } from '../../../src/simulator/tracing/traffic-explainer.ts';
 import type { ExplanationStep } from '../../../src/system/explanation.ts';
+import { isRead } from '../../support/reads.ts';
 
 /** A message that is sent at a time, and arrives at another or never. */
 type Message = readonly [
@@ -21,7 +22,16 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
   const stall = ['not-resumed', 'no-recovery'].includes(kind)
     ? { fromNs: 50, untilNs: 100, lagging: [], faulted: [] }
     : undefined;
-  const focus = { anomaly, stall, fromNs: 0, untilNs: 100, rule: null, operations: [pair], cited: new Set([0]) };
+  const focus = {
+    anomaly,
+    stall,
+    fromNs: 0,
+    untilNs: 100,
+    rule: null,
+    isRead,
+    operations: [pair],
+    cited: new Set([0]),
+  };
   const steps: ExplanationStep[] = [];
   const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (step) => steps.push(step), {});
   const events = messages.flatMap(([sentNs, arrivedNs, from, to, text, client]) => [
@@ -141,7 +151,7 @@ describe('a subscription whose connection has closed', () => {
     const read = { ...invocation, index: 2, f: 'read', node: reader };
     const operations = [pair, { invocation: read, completion: read }];
     const anomaly = { kind: 'lost', sentence: '', operations: [0] };
-    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, operations, cited: new Set([0]) };
+    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, isRead, operations, cited: new Set([0]) };
     const steps: ExplanationStep[] = [];
     const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (step) => steps.push(step), {});
     const events = [
