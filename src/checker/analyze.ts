@@ -3,10 +3,10 @@
 // in which nothing was tested is never valid.
 
 import { recordOf } from '../base/value-checks.ts';
+import { hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
-import { httpErrorsName, lateWritesName } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
@@ -241,9 +241,9 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
     return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
   }
 
-  // A swarm adds these two faults without knowing whether the workload writes with SQL or reaches a
-  // stub. The results warn if it does not.
-  const needsEffect = faults.some(({ nemesis }) => nemesis !== lateWritesName && nemesis !== httpErrorsName);
+  // A swarm delays writes and fails stubs without knowing whether the workload writes with SQL or
+  // reaches a stub. The results warn if it does not.
+  const needsEffect = faults.some((fault) => !hasOnly(fault, ({ kind }) => kind === 'delaying' || kind === 'failing'));
   if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
     const problem = isTruncated ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';

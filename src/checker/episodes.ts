@@ -5,12 +5,11 @@
 
 import { binarySearch } from '../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../base/format.ts';
-import { recordOf } from '../base/value-checks.ts';
 import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { isServed, isUnsent, type TraitTable, traitsOf } from '../history/operation-traits.ts';
 import { describeOutcomes } from './figures.ts';
-import { describeEffect, diskLossesOf, extractFaults } from './health/faults.ts';
+import { describeEffect, extractFaults } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import { type FaultRecord, formatList, type HardCaseRecord } from './verdict.ts';
 
@@ -85,25 +84,18 @@ export function findEpisodes(history: readonly Operation[], traits = traitsOf(hi
     const isUndisturbed = electedNs < Math.min(group.changeNs, nextStartNs(startNs));
     const isFailover = hitsLeader(first) && first.leavesQuorum === true && isUndisturbed;
 
-    const operations = between(history, startNs, endNs);
-    const clients = clientsView(operations, traits);
-    const injection = operations.find(({ index }) => index === first.operations[0]);
+    const clients = clientsView(between(history, startNs, endNs), traits);
     return {
       index: first.operations[0] ?? 0,
       startNs,
       endNs,
-      title: hardCase?.title ?? titleOf(first, shapeOf(injection)),
+      title: hardCase?.title ?? titleOf(first),
       outcome: describeOutcome(group, elections, during, clients),
       faults: group.indices,
       failoverNs: isFailover ? electedNs - startNs : null,
       stallNs: clients.stallNs,
     };
   });
-}
-
-/** The shape of the partition that an operation injects. */
-export function shapeOf(injection: Operation | undefined): unknown {
-  return recordOf(recordOf(injection?.value)['target'])['shape'];
 }
 
 function groupFaults(events: readonly Operation[]): Group[] {
@@ -142,27 +134,16 @@ function caughtUpNs({ hit, healedNs }: Group, afterStop: readonly Reaction[]): n
   return hit.length === 0 ? never : Math.max(healedNs, ...hit.map((node) => timeOf(node)?.time ?? never));
 }
 
-function titleOf({ nemesis, description, hit = [], leader }: FaultRecord, shape: unknown): string {
-  const [node] = hit;
-  const target = node === leader ? `the leader ${node}` : node;
-  if (hit.length === 1 && (shape === 'isolate-leader' || shape === 'isolate-one')) {
-    return `isolate ${target}`;
+function titleOf({ nemesis, description, title, verb, hit = [], leader }: FaultRecord): string {
+  if (verb !== undefined && hit.length === 1) {
+    return hit[0] === leader ? `${verb} the leader ${leader}` : `${verb} ${hit[0]}`;
   }
-  if (hit.length === 1 && (nemesis === 'kill' || nemesis === 'pause')) {
-    return `${nemesis} ${target}`;
-  }
-  if (nemesis === 'action') {
-    return description.replace(/:.*/, '');
-  }
-  if (nemesis === 'partition') {
-    return description;
-  }
+  const byNodes = hit.length > 0 ? [`${nemesis} ${hit.join(' ')}`] : [];
+  return title ?? fitTitle(`${nemesis} ${description}`, ...byNodes);
+}
 
-  // A long description gives way to its heading, as in `churn: ...`, or else to its nodes.
-  const name = nemesis === 'power' ? 'power cut' : nemesis;
-  const details = description.replace(`${nemesis} `, '').replace('all links of ', '');
-  const nodes = hit.length > 0 ? [hit.join(' ')] : [];
-  const titles = [details, details.replace(/:.*/, ''), ...nodes].map((text) => `${name} ${text}`);
+/** Returns the first title that fits in the terminal, or else the beginning of the first. */
+export function fitTitle(...titles: readonly string[]): string {
   return titles.find(({ length }) => length <= maxTitleChars) ?? `${titles[0]!.slice(0, maxTitleChars - 1)}…`;
 }
 
@@ -221,25 +202,19 @@ function describeOutcome(
   return parts.filter((part) => part !== false).join('; ');
 }
 
-function describeLostWrites(fault: FaultRecord): string[] {
-  const losses = diskLossesOf(fault);
-  const total = losses.reduce((sum, { writes }) => sum + writes, 0);
-  const nodes = formatList(losses.map(({ node }) => node));
+function describeLostWrites({ lostWrites = {} }: FaultRecord): string[] {
+  const losses = Object.entries(lostWrites).filter(([, writes]) => writes > 0);
+  const total = losses.reduce((sum, [, writes]) => sum + writes, 0);
+  const nodes = formatList(losses.map(([node]) => node));
   return total === 0 ? [] : [`${nodes} lost or tore ${plural(total, 'unsynced write')} so far`];
 }
 
-const maxPointChars = 50;
-
 /** Says where an action was interrupted, or that it failed. */
-function describeAction({ action, description }: FaultRecord): string | undefined {
+function describeAction({ action }: FaultRecord): string | undefined {
   if (action?.fault === undefined) {
     return typeof action?.error === 'string' ? 'the action failed' : undefined;
   }
-  // The end of a path or a log line says the most.
-  const [when, call, ...words] = description.slice(description.indexOf(': ') + 2).split(' ');
-  const subject = words.join(' ');
-  const end = subject.length > maxPointChars ? `…${subject.slice(-maxPointChars)}` : subject;
-  return action.reached ? `${when} ${call} ${end}`.trim() : 'missed its breakpoint';
+  return action.reached ? action.point : 'missed its breakpoint';
 }
 
 function describeElections({ first, stopNs }: Group, [election, ...later]: readonly Reaction[]): string[] {

@@ -2,6 +2,7 @@ import { getOrCreate } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { isEvent, isEventEnd } from '../history/events.ts';
+import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
 import { importedTraits, isServed, isUnsent, TraitTable } from '../history/operation-traits.ts';
 import { extractFaults } from './health/faults.ts';
@@ -244,16 +245,14 @@ export class Overview {
   }
 
   /** A fault is active from the moment its injection completes until healing begins. */
-  #trackFaults({ f, type }: Operation): void {
+  #trackFaults(operation: Operation): void {
     // Jepsen's nemesis has no invocations, so its faults would never end here.
-    this.#hasNemesisInvocations ||= type === 'invoke';
-    if (f.startsWith('start-') && type !== 'invoke' && this.#hasNemesisInvocations) {
-      this.#activeFaults.push(f.slice('start-'.length));
+    this.#hasNemesisInvocations ||= operation.type === 'invoke';
+    const event = faultEventOf(operation);
+    if (event?.phase === 'injected' && this.#hasNemesisInvocations) {
+      this.#activeFaults.push(event.nemesis);
     }
-    if (!f.startsWith('stop-') || type !== 'invoke') {
-      return;
-    }
-    const index = this.#activeFaults.indexOf(f.slice('stop-'.length));
+    const index = event?.phase === 'healing' ? this.#activeFaults.indexOf(event.nemesis) : -1;
     if (index >= 0) {
       this.#activeFaults.splice(index, 1);
     }

@@ -5,6 +5,7 @@
 // A verdict is true only if everything was checked. A checker that cannot decide says `unknown`.
 
 import { addToList } from '../base/multimap.ts';
+import type { FaultEffect } from '../history/fault-events.ts';
 
 /**
  * A verdict: true if everything was checked and found valid, false if there is an anomaly, and
@@ -47,6 +48,8 @@ export interface CheckerResult {
    * count as passed.
    */
   readonly untested?: boolean;
+  /** Set if the reason qualifies a valid verdict, so that summaries must show it. */
+  readonly hasCaveat?: true | undefined;
   /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>> | undefined;
   /**
@@ -74,6 +77,21 @@ export interface FaultRecord {
   readonly nemesis: string;
   /** A human-readable description of the fault, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
+  /** A few words for the terminal, if the nemesis and the description do not serve. */
+  readonly title?: string | undefined;
+  /** What it does to a single node, such as `isolate`. */
+  readonly verb?: string | undefined;
+  /** What it did to the cluster. Absent or empty for the faults of other tools. */
+  readonly effects?: readonly FaultEffect[] | undefined;
+  /**
+   * Set if counters prove that it touched no packet, request or disk call, so that it excuses
+   * nothing. A fault that is merely not `effective` may have had an effect that nobody saw.
+   */
+  readonly unnoticed?: true | undefined;
+  /** The unsynced writes that each node has lost or torn, in this power cut and earlier ones. */
+  readonly lostWrites?: Readonly<Record<string, number>> | undefined;
+  /** Reactions of the system that are no anomaly, but may be a bug. */
+  readonly warnings?: readonly string[] | undefined;
   /**
    * The start and end of injection, followed by the start and end of healing, in nanoseconds since
    * the start of the run. The last two are absent if the fault was never healed.
@@ -88,7 +106,7 @@ export interface FaultRecord {
    * expected to make progress. Absent for Jepsen's faults, which do not say.
    */
   readonly leavesQuorum?: boolean;
-  /** Only for the nemesis `action`. */
+  /** The operator's action that it ran. */
   readonly action?:
     | {
         readonly name: string;
@@ -98,6 +116,8 @@ export interface FaultRecord {
         /** The fault inside it, such as `kill`, and whether that came at its breakpoint. */
         readonly fault?: string | undefined;
         readonly reached: boolean;
+        /** That breakpoint in a few words, such as `before rename /data/db`. */
+        readonly point?: string | undefined;
       }
     | undefined;
   /** The nodes that the fault stopped or cut off from the largest group; absent if unknown. */
@@ -244,6 +264,8 @@ export interface HistoryStats extends Readonly<OutcomeCounts> {
 export interface ErrorGroup {
   /** The client's error and the one that the service logged, with `#` in place of numbers. */
   readonly message: string;
+  /** The status, if the response was a 5xx. */
+  readonly status?: number | undefined;
   /** In a simulation, the line of the user's code behind a 5xx, such as `src/db.ts:12`. */
   readonly source?: string | undefined;
   readonly count: number;

@@ -97,6 +97,8 @@ export interface NodeObservation {
    * `T (stopped)`, `frozen` or `exited with 137`.
    */
   readonly detail: string;
+  /** Present if the node is dead, and its process has exited with a code. */
+  readonly exitCode?: number | undefined;
   /**
    * The node's process ID inside its container. Changes on every restart, and is null while the
    * node is dead.

@@ -1,6 +1,7 @@
 import { recordOf } from '../base/value-checks.ts';
+import { faultEventOf } from '../history/fault-events.ts';
 import type { NewOperation } from '../history/operation.ts';
-import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
+import { DamageMonitor } from './monitors/damage-monitor.ts';
 
 export interface OperationCounts {
   readonly ok: number;
@@ -13,8 +14,7 @@ export class RunCounters {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
   readonly #activeFaults = new Map<string, string>();
   #lastError = '';
-  /** The nodes whose disks a fault has filled up, made fail or corrupted. */
-  readonly damagedNodes = new Set<string>();
+  readonly #damage = new DamageMonitor();
 
   /** The message of the most recent client error. Empty if there was none. */
   get lastError(): string {
@@ -30,8 +30,13 @@ export class RunCounters {
     return [...this.#activeFaults.values()];
   }
 
+  /** The nodes whose disks a fault has filled up, made fail or corrupted. */
+  get damagedNodes(): ReadonlySet<string> {
+    return this.#damage.nodes;
+  }
+
   count(operation: NewOperation): void {
-    const { process, type, f, value, error } = operation;
+    const { process, type, value, error } = operation;
     if (process !== 'nemesis') {
       if (type !== 'invoke') {
         this.#counts[type]++;
@@ -40,20 +45,13 @@ export class RunCounters {
       return;
     }
 
-    const { fault, description } = recordOf(value);
-    if (typeof fault !== 'string') {
-      return;
-    }
-    for (const node of nodesDamagedBy(operation)) {
-      this.damagedNodes.add(node);
-    }
-
-    const suffix = typeof description === 'string' ? ` ${description}` : '';
-    if (f.startsWith('start-') && type === 'invoke') {
-      this.#activeFaults.set(fault, f.slice('start-'.length) + suffix);
-    }
-    if (f.startsWith('stop-') && type === 'info') {
-      this.#activeFaults.delete(fault);
+    this.#damage.observe(operation);
+    const event = faultEventOf(operation);
+    if (event?.phase === 'injecting') {
+      const { description } = recordOf(value);
+      this.#activeFaults.set(event.fault, event.nemesis + (typeof description === 'string' ? ` ${description}` : ''));
+    } else if (event?.phase === 'healed') {
+      this.#activeFaults.delete(event.fault);
     }
   }
 }

@@ -10,7 +10,6 @@ import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
 import { recordEvent } from '../history/events.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { TraitTable } from '../history/operation-traits.ts';
-import { nodesDamagedBy } from '../nemesis/faults/disk.ts';
 import { StepFeed } from '../nemesis/steps.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -20,6 +19,7 @@ import { clientOpener } from '../workload/workloads.ts';
 import { Bursts } from './clients/bursts.ts';
 import { Clients, type ClientsDeps } from './clients/clients.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
+import { DamageMonitor } from './monitors/damage-monitor.ts';
 import { createFailoverTest } from './monitors/failover-monitor.ts';
 import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
 import { ReplicaMonitor } from './monitors/replica-monitor.ts';
@@ -52,8 +52,7 @@ export class Run {
   readonly writes: ReturnType<typeof createWriteMonitor>;
   /** Undefined for systems that state no failover time. */
   readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
-  /** The nodes whose disks a fault has filled up, made fail or corrupted. */
-  readonly damagedNodes = new Set<string>();
+  readonly #damage = new DamageMonitor();
   /**
    * The history so far, without times. It is kept only if checkers must measure convergence.
    */
@@ -111,6 +110,11 @@ export class Run {
     return this.#earlyOperations !== null && this.#earlyOperations.length > 0;
   }
 
+  /** The nodes whose disks a fault has filled up, made fail or corrupted. */
+  get damagedNodes(): ReadonlySet<string> {
+    return this.#damage.nodes;
+  }
+
   /** Appends an operation to the history, or holds it back until `beginHistory`. */
   readonly record: RecordOperation = (operation) => {
     if (this.#earlyOperations !== null) {
@@ -118,9 +122,7 @@ export class Run {
       return;
     }
 
-    for (const node of nodesDamagedBy(operation)) {
-      this.damagedNodes.add(node);
-    }
+    this.#damage.observe(operation);
     if (this.workloadDefinition.converges === true && this.workload.lag === undefined) {
       this.history.push({ ...operation, index: this.history.length });
     }
@@ -208,7 +210,6 @@ export class Run {
       node,
       timeoutMs,
       requests,
-      isService: this.options.system.kind === 'service',
       lostMs: () => this.machine.lostMs,
       open: () => clientFactory(testedNode, plan),
       isStarting: () => startingClients.has(testedNode),

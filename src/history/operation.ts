@@ -17,6 +17,17 @@ export interface OperationError {
   /** A stable, machine-readable code, such as `timeout`. */
   readonly code: string;
   readonly message: string;
+  /** The status of the 5xx response that failed the operation. */
+  readonly status?: number | undefined;
+  /** The request that got this status, such as `POST /orders`. */
+  readonly request?: string | undefined;
+  /** Set if the operation was refused, but one of its earlier requests may have taken effect. */
+  readonly refused?: true | undefined;
+  /**
+   * Set if the request lost a keep-alive connection that had been idle. A server may close one just
+   * as a request is on its way, so that is no error of the server.
+   */
+  readonly idleConnection?: true | undefined;
 }
 
 export interface Operation {

@@ -7,6 +7,7 @@ import { deadlineAfter } from '../base/ports/clock.ts';
 import { aFunction, anyObject, aString, findProblems, objectOf, stringMatching } from '../base/schemas.ts';
 import type { Cluster, Link } from '../cluster/cluster.ts';
 import { awaitResponse } from '../cluster/status.ts';
+import { type FaultEffect, nodesWith } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
@@ -155,16 +156,14 @@ function createFault<Observation>(
   options: InjectionContext['options'],
   cluster: Cluster,
 ): Fault {
-  /**
-   * The nodes that this fault has paused or killed. They are resumed or restarted when the fault
-   * heals.
-   */
-  const stopped = new Set<string>();
+  /** What the user's code has done through `fault.cluster`. Healing undoes it. */
+  const effects: FaultEffect[] = [];
+  let injectedCount = 0;
   const createContext = (faultName: string): InjectionContext => ({
     nodes: hitNodes.map((node) => new TestedNode(node, cluster, actionTimeoutMs)),
     options,
     plan: cluster.plan,
-    cluster: clusterControls(cluster, faultName, stopped),
+    cluster: clusterControls(cluster, faultName, effects),
   });
 
   // A node that did not respond before the fault has no baseline, and so cannot show an effect.
@@ -181,6 +180,7 @@ function createFault<Observation>(
 
   return {
     description: hitNodes.join(' '),
+    effects: [{ kind: 'custom', nodes: hitNodes }],
     leavesQuorum: leavesQuorum(cluster, hitNodes),
     hit: hitNodes,
     inject: async (faultName) => {
@@ -195,9 +195,11 @@ function createFault<Observation>(
       const during = await collectEvidence('during the fault');
       const baselines = hitNodes.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
       const failed = error === null ? [] : [`inject failed: ${error}`];
+      injectedCount = effects.length;
       return {
         evidence: [...baselines, ...failed, ...during.evidence],
         effective: during.effective && error === null,
+        effects: [...effects],
         observed: during.observed,
       };
     },
@@ -206,32 +208,36 @@ function createFault<Observation>(
       const during = await collectEvidence('before healing');
       const error = await captureError(cluster, async () => definition.heal?.(createContext(faultName)));
       await cluster.partitions.heal(faultName);
-      for (const node of stopped) {
+      for (const node of nodesWith({ effects }, 'down', 'paused')) {
         await cluster.resume(node);
         await cluster.restart(node);
       }
+      const healed = { ...during, effects: effects.slice(injectedCount) };
       if (error === null) {
-        return during;
+        return healed;
       }
-      return { ...during, evidence: [...during.evidence, `heal failed: ${error}`], stillActive: true };
+      return { ...healed, evidence: [...during.evidence, `heal failed: ${error}`], stillActive: true };
     },
   };
 }
 
-/** The functions of `fault.cluster`. Each node that they kill or pause is added to `stopped`. */
-function clusterControls(cluster: Cluster, faultName: string, stopped: Set<string>): InjectionContext['cluster'] {
+/** The functions of `fault.cluster`. They add what they do to `effects`. */
+function clusterControls(cluster: Cluster, faultName: string, effects: FaultEffect[]): InjectionContext['cluster'] {
   return {
     kill: (node) => {
-      stopped.add(node);
+      effects.push({ kind: 'down', nodes: [node], by: 'kill' });
       return cluster.kill(node);
     },
     restart: (node) => cluster.restart(node),
     pause: (node, method) => {
-      stopped.add(node);
+      effects.push({ kind: 'paused', nodes: [node] });
       return cluster.pause(node, method);
     },
     resume: (node) => cluster.resume(node),
-    cut: (links) => cluster.partitions.cut(faultName, links),
+    cut: (links) => {
+      effects.push({ kind: 'cut', links });
+      return cluster.partitions.cut(faultName, links);
+    },
     waitFor: async (node, breakpoint) => {
       if (cluster.breakpoints === null) {
         throw new Error('cluster.waitFor needs usesBreakpoints: true in the nemesis');

@@ -33,9 +33,8 @@ export interface NamedFault {
 /**
  * Injects one fault, awaits the `waitForEnd` callback, and heals the fault.
  *
- * The history gets two operations, each with an invocation and a completion. For the `kill`
- * nemesis, they are `start-kill` and `stop-kill`. All four records carry the fault's name in their
- * `fault` field. The first also holds the target, which is enough to replay the fault.
+ * The history gets the operations that `history/fault-events.ts` describes. The first also holds
+ * the target, which is enough to replay the fault.
  */
 export async function injectAndHeal(
   ports: FaultDeps,
@@ -53,11 +52,12 @@ export async function injectFault(
   named: NamedFault & ChosenFault & LeaderInfo,
 ): Promise<void> {
   const { name, nemesis, target, fault, leader } = named;
-  const { leavesQuorum, hit, hub } = fault;
+  const { leavesQuorum, hit, hub, title, verb, effects, action } = fault;
   const { note } = target;
   const description = typeof note === 'string' ? `${fault.description} (${note})` : fault.description;
   const nodeCount = servingNodes(cluster).length;
-  const value = { fault: name, description, leavesQuorum, hit, hub, leader, nodeCount, target };
+  const reach = { effects, leavesQuorum, hit, hub };
+  const value = { fault: name, description, title, verb, ...reach, action, leader, nodeCount, target };
 
   record({ type: 'invoke', f: `start-${nemesis}`, value });
   const injected = await fault.inject(name);

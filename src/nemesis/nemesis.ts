@@ -11,8 +11,10 @@
 // without the nemesis that chose it.
 
 import type { Random } from '../base/random.ts';
+import type { FaultRecord } from '../checker/verdict.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Feature } from '../cluster/features.ts';
+import type { FaultEffect } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { StepKind } from '../system/observer.ts';
@@ -137,6 +139,14 @@ export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) =>
 export interface Fault {
   /** A description for reports, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
+  /** Its line in the terminal begins with this. By default, the nemesis and the description. */
+  readonly title?: string | undefined;
+  /** Makes the title if the fault hits one node, as in `isolate the leader n1`. */
+  readonly verb?: string | undefined;
+  /** What it does to the cluster, as far as that is known in advance. */
+  readonly effects: readonly FaultEffect[];
+  /** The operator's action that it runs. */
+  readonly action?: Omit<NonNullable<FaultRecord['action']>, 'error' | 'reached'> | undefined;
   /**
    * Whether a majority of the nodes can still communicate and work, so that some node must be able
    * to serve clients.
@@ -156,13 +166,20 @@ export interface Fault {
 }
 
 /** Observations that show whether a fault actually had an effect. */
-export interface Evidence {
+export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'lostWrites' | 'warnings'> {
   readonly evidence: readonly string[];
   readonly effective: boolean;
+  /** Effects that were not known in advance, such as damage. */
+  readonly effects?: readonly FaultEffect[] | undefined;
   /** True if `heal` failed and the fault is still active. Absent otherwise. */
   readonly stillActive?: true | undefined;
   /** The observations as JSON, for programs that read the run's history. */
   readonly observed: Readonly<Record<string, unknown>>;
+}
+
+/** What follows from an exact count of the packets or requests that a fault has touched. */
+export function counted(count: number): Pick<Evidence, 'effective' | 'unnoticed'> {
+  return { effective: count > 0, unnoticed: count === 0 || undefined };
 }
 
 /** A kind of nemesis, as shown by `raft-chaos list nemeses`. */
@@ -176,6 +193,8 @@ export interface NemesisKind {
   readonly options: Readonly<Record<string, string>>;
   /** Whether the nemesis needs more than one node. */
   readonly needsMultipleNodes?: true;
+  /** Whether it applies only to a system with a leader. */
+  readonly needsLeader?: true;
   /** Defaults to `outage`. */
   readonly impact?: Impact;
   /**
@@ -200,6 +219,8 @@ export interface NemesisKind {
   readonly needsDiskFaults?: true;
   /** Whether the nemesis sets breakpoints, for which Docker also intercepts the nodes' output. */
   usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
+  /** False if it only runs an operator's actions with these options. True by default. */
+  injectsFaults?(options: Readonly<Record<string, string>>): boolean;
   /** Further features that it needs, and a machine may lack. */
   features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
   /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */

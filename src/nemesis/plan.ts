@@ -5,6 +5,7 @@ import { UsageError } from '../base/errors.ts';
 import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { isMonitored } from '../cluster/inspector.ts';
+import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { injectAndHeal, leaderTimeoutMs, type NamedFault, queryLeader } from './inject.ts';
 import type { FaultDeps, RunningNemesis } from './ports.ts';
@@ -58,10 +59,13 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
  * run. Throws a UsageError if details are missing.
  */
 export function extractFaultPlan(history: readonly Operation[]): readonly PlannedFault[] {
-  const nemesisOps = history.filter(({ process, type }) => process === 'nemesis' && type === 'invoke');
+  const events = history.flatMap((operation) => {
+    const event = faultEventOf(operation);
+    return event === null ? [] : { ...operation, ...event };
+  });
   const endNs = history.at(-1)?.time ?? 0;
-  return nemesisOps
-    .filter(({ f }) => f.startsWith('start-'))
+  return events
+    .filter(({ phase }) => phase === 'injecting')
     .map((start): PlannedFault => {
       const { fault, target } = recordOf(start.value);
       if (typeof fault !== 'string' || typeof target !== 'object' || target === null || start.time === undefined) {
@@ -70,10 +74,10 @@ export function extractFaultPlan(history: readonly Operation[]): readonly Planne
         });
       }
 
-      const stop = nemesisOps.find(({ f, value }) => f.startsWith('stop-') && recordOf(value)['fault'] === fault);
+      const stop = events.find((event) => event.phase === 'healing' && event.fault === fault);
       return {
         name: fault,
-        nemesis: start.f.slice('start-'.length),
+        nemesis: start.nemesis,
         target: recordOf(target),
         startNs: start.time,
         stopNs: stop?.time ?? endNs,

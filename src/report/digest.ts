@@ -4,14 +4,14 @@
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
-import { type Episode, findEpisodes, formatWait, shapeOf } from '../checker/episodes.ts';
-import { faultKindOf } from '../checker/health/actions.ts';
-import { missedTargets } from '../checker/health/fault-coverage.ts';
+import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
+import { missedTargets, notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex } from '../checker/health/final-restart.ts';
 import { checkedTraces } from '../checker/protocol.ts';
 import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
+import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { hardCases as knownCases } from '../nemesis/paced/agenda.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
@@ -46,7 +46,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     checks: checkLines(run),
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     // A script has few faults by design.
-    notTested: test.options.script === null ? [...untestedSituations(results, missed), ...kinds] : [],
+    notTested: test.options.script === null ? [...untestedSituations(run, missed), ...kinds] : [],
     nextCommand: nextCommand(test, kinds),
   };
 }
@@ -56,7 +56,7 @@ function describeActivity({ results: { faults, hardCases = [] }, operations }: R
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
   const parts = [
-    describeFaults(faults, operations),
+    describeFaults(faults),
     reached > 0 && plural(reached, 'hard case'),
     elections > 0 && plural(elections, 'election'),
     failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
@@ -64,7 +64,7 @@ function describeActivity({ results: { faults, hardCases = [] }, operations }: R
   return parts.filter((part) => part !== false).join(', ');
 }
 
-function describeFaults(faults: Results['faults'], operations: readonly Operation[]): string {
+function describeFaults(faults: Results['faults']): string {
   const [kind, ...others] = new Set(faults.map(({ nemesis }) => nemesis));
   if (kind === undefined) {
     return 'no faults';
@@ -74,10 +74,11 @@ function describeFaults(faults: Results['faults'], operations: readonly Operatio
   if (others.length > 0) {
     return `${plural(faults.length, 'fault')} of ${others.length + 1} kinds${note}`;
   }
-  if (kind !== 'partition') {
+  const effects = faults.flatMap((fault) => fault.effects ?? []);
+  const shapes = new Set(effects.flatMap((effect) => (effect.kind === 'cut' ? (effect.shape ?? []) : [])));
+  if (shapes.size === 0) {
     return plural(faults.length, `${kind} fault`) + note;
   }
-  const shapes = new Set(faults.map((fault) => shapeOf(operations[fault.operations[0] ?? -1])));
   return `${plural(faults.length, kind)}${shapes.size > 1 ? ` of ${shapes.size} shapes` : ''}${note}`;
 }
 
@@ -106,8 +107,7 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
     if (outcome === 'untested' && name === 'progress') {
       continue;
     }
-    const hasCaveat = check.reason.includes(', but ');
-    if (outcome === true && word !== undefined && !hasCaveat) {
+    if (outcome === true && word !== undefined && !check.hasCaveat) {
       passed.push(...(word === null ? [] : [word]));
     } else if (outcome === true && name === 'total-order' && check.stats?.['endReads'] !== undefined) {
       lines.push(...totalOrderLines(check, operations));
@@ -145,9 +145,10 @@ function countDeposedReads(operations: readonly Operation[]): number {
   for (const operation of operations) {
     const { type, f, node } = operation;
     const { fault, leader, hit } = recordOf(operation.value);
-    if (f.startsWith('start-') && Array.isArray(hit) && hit.includes(leader)) {
+    const phase = faultEventOf(operation)?.phase;
+    if (phase === 'injecting' && Array.isArray(hit) && hit.includes(leader)) {
       heldLeaders.set(fault, { node: leader, isDeposed: false });
-    } else if (f.startsWith('stop-')) {
+    } else if (phase === 'healing') {
       heldLeaders.delete(fault);
     } else if (isEventEnd(operation, 'reaction') && operation.value.kind === 'elected') {
       for (const held of heldLeaders.values()) {
@@ -173,9 +174,8 @@ export function unavailableNames({ unavailableFaults = [] }: Results): string[] 
   return [...new Set(unavailableFaults.flatMap(({ faults }) => faults))];
 }
 
-function untestedSituations(results: Results, missed: readonly string[]): string[] {
-  // Each of `notTried` is a subject, followed by remarks and advice.
-  const subjects = (results.notTried ?? []).map((line) => line.replace(/(:|,| \().*/, ''));
+function untestedSituations({ test, results, operations }: RunData, missed: readonly string[]): string[] {
+  const subjects = notTried(operations, test.options.finalRestart).map(({ subject }) => subject);
   const { progress, 'total-order': totalOrder } = results.checkers;
   return [
     ...unavailableNames(results),
@@ -187,20 +187,18 @@ function untestedSituations(results: Results, missed: readonly string[]): string
   ];
 }
 
-/** These faults only apply to systems with a leader. */
-const leaderFaults: readonly string[] = ['membership', 'transfer'];
-
 /** The kinds of faults that apply to the system, and were not injected. */
 export function untestedFaults(spec: RunSpec, results: Results): readonly string[] {
   const { faults } = results;
   const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
   // A kind that was requested but never injected, or is unavailable, already has a warning.
   const unavailable = unavailableNames(results).map((name) => name.split(':')[0]);
-  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...faults.map(faultKindOf), ...unavailable]);
+  const injected = faults.map(({ nemesis, action }) => action?.fault ?? nemesis);
+  const tried = new Set([...spec.nemeses.map(({ name }) => name), ...injected, ...unavailable]);
   return nodeNemesisKinds
-    .map(({ name }) => name)
-    .filter((name) => name !== 'partition' || machinesOf(spec).length > 1)
-    .filter((name) => !tried.has(name) && (hasLeader || !leaderFaults.includes(name)));
+    .filter(({ needsMultipleNodes }) => !needsMultipleNodes || machinesOf(spec).length > 1)
+    .filter(({ name, needsLeader }) => !tried.has(name) && (hasLeader || !needsLeader))
+    .map(({ name }) => name);
 }
 
 /** Suggests the default faults, or else more seeds. Neither exceeds what a system survives. */

@@ -148,7 +148,7 @@ export class TestedNode {
     read: (response: ApiResponse, requestLine: string, logged: LoggedRequest) => Result,
   ): Promise<Result> {
     noteRequest(request.path, request.headers);
-    const logged: LoggedRequest = { method: request.method, outcome: 'unknown' };
+    const logged: LoggedRequest = { method: request.method, path: request.path, outcome: 'unknown' };
     this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
       this.#access.call(this.name, request, this.#timeoutMs, resolve),
@@ -251,6 +251,7 @@ function toRequest(method: string, path: string, body: unknown, headers: ApiRequ
  */
 export interface LoggedRequest {
   readonly method: ApiRequest['method'];
+  readonly path: string;
   outcome: 'unknown' | 'not-sent' | 'succeeded' | 'rejected';
   status?: number;
 }

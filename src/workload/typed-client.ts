@@ -1,7 +1,7 @@
 import { present } from '../base/assert.ts';
 import { asChaosError } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports/clock.ts';
-import { lateRefusalNote } from '../checker/health/failed-requests.ts';
+import { recordOf } from '../base/value-checks.ts';
 import type { OperationError } from '../history/operation.ts';
 import { notSentCode } from '../history/operation-traits.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest, leaderHintOf } from '../system/tested-node.ts';
@@ -30,8 +30,6 @@ export interface TypedClientDeps {
    * before each operation.
    */
   readonly requests?: LoggedRequest[];
-  /** Whether errors must name a 5xx status, because they are checked. */
-  readonly isService?: boolean;
 }
 
 /**
@@ -98,7 +96,7 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
         requests.length = 0;
         const target = { key: String(invocation.key), node };
         const { completion, leaderHint } = await toCompletion(() => call(client, invocation.value, target), requests);
-        settle(deps.isService ? withStatus(completion, requests) : completion, leaderHint);
+        settle(completion, leaderHint);
       };
 
       // Create the promise through the clock, so that virtual time does not advance until the
@@ -187,7 +185,7 @@ async function toCompletion(
   try {
     return { completion: toSuccess(await call()) };
   } catch (thrown) {
-    const error = toOperationError(thrown);
+    const error = withResponse(toOperationError(thrown), thrown, requests);
     if (!isRefused(thrown)) {
       return { completion: { type: 'info', error } };
     }
@@ -196,19 +194,25 @@ async function toCompletion(
     if (!mayHaveTakenEffect(requests, { isNotLeader: leaderHint !== undefined })) {
       return { completion: { type: 'fail', error }, leaderHint };
     }
-    const message = `${error.message}, ${lateRefusalNote}`;
-    return { completion: { type: 'info', error: { ...error, message } } };
+    const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
+    return { completion: { type: 'info', error: { ...error, message, refused: true } } };
   }
 }
 
-/** A client that uses `node.request` throws errors of its own, which may omit the status. */
-function withStatus(completion: Completion, requests: readonly LoggedRequest[]): Completion {
-  const { type, error } = completion;
-  const status = requests.at(-1)?.status ?? 0;
-  if (type !== 'info' || error === undefined || status < 500 || error.message.includes(`status ${status}`)) {
-    return completion;
+/**
+ * Adds the 5xx response behind an error. The harness does not see the requests of `fetch` and other
+ * HTTP libraries, so their clients state the status in the error, or in its message.
+ */
+function withResponse(error: OperationError, thrown: unknown, requests: readonly LoggedRequest[]): OperationError {
+  const inMessage = /\b(?:status|status code|HTTP) (\d{3})\b/.exec(error.message)?.[1];
+  const status = [recordOf(thrown)['status'], requests.at(-1)?.status, Number(inMessage)].find(
+    (candidate): candidate is number => typeof candidate === 'number' && candidate >= 400 && candidate < 600,
+  );
+  if (status === undefined || status < 500) {
+    return error;
   }
-  return { ...completion, error: { ...error, message: `${error.message} (status ${status})` } };
+  const sent = requests.findLast((request) => request.status === status);
+  return { ...error, status, request: sent && `${sent.method} ${sent.path}` };
 }
 
 function toSuccess(result: unknown): Completion {
@@ -241,12 +245,13 @@ function mayHaveTakenEffect(requests: readonly LoggedRequest[], { isNotLeader }:
  * Extracts an error's message and code. The code comes from the database driver, if it provides
  * one. The report groups errors by this code.
  */
-function toOperationError(thrown: unknown): { readonly code: string; readonly message: string } {
+function toOperationError(thrown: unknown): OperationError {
   const bug = detectClientBug(thrown);
   if (bug !== null) {
     return bug;
   }
   const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
-  const code = (thrown as { readonly code?: unknown } | null)?.code;
-  return { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };
+  const { code, idleConnection } = recordOf(thrown);
+  const error = { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };
+  return idleConnection === true ? { ...error, idleConnection } : error;
 }

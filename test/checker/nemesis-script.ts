@@ -27,7 +27,8 @@ export class NemesisScript {
   }
 
   beginStart(fault: string, { leavesQuorum = true, reach }: StartOptions = {}): this {
-    const value = { fault, description: `of ${fault}`, leavesQuorum, ...reach, target: {} };
+    const effects = nemesisOf(fault) === 'kill' ? [{ kind: 'down', nodes: reach?.hit ?? [], by: 'kill' }] : [];
+    const value = { fault, description: `of ${fault}`, effects, leavesQuorum, ...reach, target: {} };
     this.#nemesis('invoke', `start-${nemesisOf(fault)}`, value);
     return this;
   }

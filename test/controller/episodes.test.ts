@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { findEpisodes } from '../../src/checker/episodes.ts';
-import { describeDiskLoss } from '../../src/checker/health/faults.ts';
 import { EpisodeFeed } from '../../src/controller/episode-feed.ts';
 import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
 import { eventsOf } from '../../src/history/events.ts';
@@ -16,7 +15,7 @@ function span(fromS: number, toS: number, f: string, value: unknown): Timed[] {
 }
 
 function kill(fromS: number, toS: number, node: string, facts: object = { leader: 'n1' }): Timed[] {
-  const value = { fault: `at ${fromS}`, description: node, hit: [node], effective: true, leavesQuorum: true, ...facts };
+  const value = { fault: `at ${fromS}`, verb: 'kill', hit: [node], effective: true, leavesQuorum: true, ...facts };
   return [...span(fromS, fromS, 'start-kill', value), ...span(toS, toS, 'stop-kill', value)];
 }
 
@@ -51,11 +50,8 @@ it('reports overlapping faults, hard cases, and faults of systems without a lead
 
 it('reports the writes that a power cut has lost', () => {
   const value = { fault: 'cut', description: 'n1 n2', hit: ['n1', 'n2'], effective: true };
-  const evidence = [
-    describeDiskLoss('n1', { lostWrites: 11, tornWrites: 1 }),
-    describeDiskLoss('n2', { lostWrites: 0, tornWrites: 0 }),
-  ];
-  const cut = [...span(1, 1, 'start-power', value), ...span(2, 2, 'stop-power', { ...value, evidence })];
+  const lostWrites = { n1: 12, n2: 0 };
+  const cut = [...span(1, 1, 'start-power', value), ...span(2, 2, 'stop-power', { ...value, lostWrites })];
   const [episode] = findEpisodes(cut.map((operation, index) => ({ ...operation, index })));
   expect(episode?.outcome).toMatch(/^n1 lost or tore 12 unsynced writes so far;/);
 });

@@ -202,9 +202,3 @@ export interface ValidityPeriod {
   readonly fromMs: number;
   readonly untilMs: number;
 }
-
-/**
- * Ends the message of a request that lost a connection which had been idle. A server may close
- * such a connection just as a request is on its way, so that is no error of the server.
- */
-export const idleConnectionNote = '(on an idle keep-alive connection)';

@@ -8,7 +8,6 @@ import {
   type ApiRequest,
   type ApiResponse,
   formatAddress,
-  idleConnectionNote,
   type RequestClient,
 } from '../ports/network.ts';
 
@@ -85,9 +84,9 @@ function startCall(
     timer.cancel();
     done(outcome);
   };
-  const fail = (code: string, cause: unknown): void => {
+  const fail = (code: string, cause: unknown, fields?: { idleConnection: true }): void => {
     const text = cause instanceof Error ? asChaosError(cause, context).message : `${context}: ${cause}`;
-    settle(failure(new ChaosError(code, text, { cause })));
+    settle(failure(Object.assign(new ChaosError(code, text, { cause }), fields)));
   };
   const abort = (code: string, reason: string): void => {
     fail(code, reason);
@@ -122,7 +121,11 @@ function startCall(
   const wasIdle = watchIdleTime(httpRequest, clock);
   httpRequest.on('error', (error) => {
     const code = hasConnected() ? connectionErrorCode(error) : 'connection-refused';
-    fail(code, wasIdle() ? `${error.message} ${idleConnectionNote}` : error);
+    if (wasIdle()) {
+      fail(code, `${error.message} (on an idle keep-alive connection)`, { idleConnection: true });
+    } else {
+      fail(code, error);
+    }
   });
   httpRequest.on('response', (response) => {
     readBody(request.method, response, (outcome) => {

@@ -4,23 +4,21 @@ import { recordOf } from '../../base/value-checks.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 
-/** Reads the two records of a `start-action` operation. */
+/** Reads the action of a fault, if it has one, from the two records of its injection. */
 export function readAction(invocation: Operation, completion: Operation | null): FaultRecord['action'] {
-  const { action, node, strike } = recordOf(recordOf(invocation.value)['target']);
-  const { fault } = recordOf(strike);
+  const { name, node, fault, point } = recordOf(recordOf(invocation.value)['action']);
+  if (typeof name !== 'string') {
+    return undefined;
+  }
   const { error, reached } = recordOf(recordOf(completion?.value)['observed']);
   return {
-    name: String(action),
+    name,
     node: String(node),
     error: typeof error === 'string' || error === null ? error : undefined,
     fault: typeof fault === 'string' ? fault : undefined,
     reached: reached === true,
+    point: typeof point === 'string' ? point : undefined,
   };
-}
-
-/** The kind of fault that the nodes suffered, which for an action is the fault inside it. */
-export function faultKindOf({ nemesis, action }: FaultRecord): string {
-  return action?.fault ?? nemesis;
 }
 
 export function actionWarnings(faults: readonly FaultRecord[]): readonly string[] {

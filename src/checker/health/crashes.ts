@@ -3,7 +3,7 @@ import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
-import { extractFaults } from './faults.ts';
+import { noticedFaults } from './timeline.ts';
 
 /**
  * The place where a simulated program crashed. It is not part of the history, which must be the
@@ -139,7 +139,7 @@ export function unlessKilledExternally(result: CheckerResult, history: readonly 
 const probeDelayNs = 60e9;
 
 function followsFault(history: readonly Operation[], timeNs: number): boolean {
-  return extractFaults(history).some(
+  return noticedFaults(history).some(
     ({ startTime, endTime = timeNs }) => startTime <= timeNs && timeNs <= endTime + probeDelayNs,
   );
 }

@@ -1,22 +1,14 @@
 // Every error of a service needs an explanation. A 5xx, a lost connection or a timeout under load
-// is an anomaly, unless it is expected or one of these accounts for it:
-//
-// - the start of its node;
-// - a fault or crash, until the service has had time to recover;
-// - a pooled connection that an earlier fault has broken;
-// - late writes, if they may have made something time out;
-// - for timeouts only: a busy machine, or more load than the service can take.
-//
-// A node that never serves again is left to the check of recovery.
+// is an anomaly, unless it is expected or has an excuse. Excuses can be generous,
+// because the check of recovery finds what still fails after the faults.
 
-import { formatElapsed, plural } from '../../base/format.ts';
-import { idleConnectionNote } from '../../base/ports/network.ts';
+import { formatCount, formatElapsed, plural } from '../../base/format.ts';
 import { isEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
-import { type Disruption, overlap } from './disruptions.ts';
+import { type Anomaly, AnomalyCollector, abbreviate, type CheckerResult, formatList } from '../verdict.ts';
 import { describeError, type FailedRequest, messagePattern, type Request } from './failed-requests.ts';
 import type { MachineLoad } from './machine.ts';
+import { type Disruption, overlap, withBackoff } from './timeline.ts';
 
 /** A run of a service, as the checks of its errors and shutdowns see it. */
 export interface ServiceRun {
@@ -28,18 +20,10 @@ export interface ServiceRun {
   readonly machine: MachineLoad;
   readonly opTimeoutNs: number;
   readonly recoveryNs: number;
-  /** How long the service may take to notice that an optional dependency has left or returned. */
-  readonly failoverNs: number;
 }
 
-/** The default of `failoverNs`, in milliseconds. */
+/** How long a service may take by default to notice that an optional dependency is away or back. */
 export const optionalFailoverMs = 3000;
-
-/**
- * A broken connection fails when it is next used, which may be long after its fault. Most pools
- * have up to this many.
- */
-const maxStaleConnections = 10;
 
 /** Queues grow gradually, so successes take this share of the timeout before any exceeds it. */
 const slowRatio = 0.25;
@@ -59,85 +43,90 @@ const databaseTimeouts = ['57014', '55P03', '25P03'];
 export const overloadWarning =
   'requests timed out without a fault while others were slow, so the load may be too high: lower --rate, or raise --op-timeout';
 
-export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; readonly warnings: string[] } {
-  const suspects = withoutStaleConnections(
-    duringService(run).filter((failure) => !isExplained(failure, run)),
-    run,
-  );
-  const isSlow = suspects.length > 0 && isOverloaded(run);
-  const unexplained = suspects.filter((failure) => !(isSlow && isTimeout(failure)));
+const overloadExcuse = 'overload';
 
+export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; readonly warnings: string[] } {
+  const failures = failuresUnderLoad(run);
+  const excuseFor = createExcuser(run);
   const anomalies = new AnomalyCollector();
-  for (const failure of unexplained) {
-    const kind = failure.kind === 'timeout' ? 'unexplained-timeout' : 'unexplained-error';
-    anomalies.add(kind, failure.completion.index, () => toAnomaly(failure, run));
+  const excused: Record<string, number> = {};
+  for (const failure of failures) {
+    const excuse = excuseFor(failure);
+    if (excuse === null) {
+      const kind = failure.kind === 'timeout' ? 'unexplained-timeout' : 'unexplained-error';
+      anomalies.add(kind, failure.completion.index, () => toAnomaly(failure, run));
+    } else {
+      excused[excuse] = (excused[excuse] ?? 0) + 1;
+    }
   }
-  const remedy = anomalies.count('unexplained-error') > 0 ? 'set expectedErrors' : 'raise --op-timeout';
-  const reason =
-    anomalies.total === 0
-      ? 'no error was unexplained'
-      : `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
+
+  const stats = { errors: failures.length, excused };
   return {
-    result: { valid: anomalies.total === 0, reason, ...anomalies.result() },
-    warnings: unexplained.length < suspects.length ? [overloadWarning] : [],
+    result: { ...verdictOf(anomalies, stats), ...anomalies.result(), stats },
+    warnings: overloadExcuse in excused ? [overloadWarning] : [],
   };
 }
 
-/** The failures under load, after their node had started and before it last served a client. */
-function duringService({ history, successes, failures, recoveryNs }: ServiceRun): FailedRequest[] {
+function verdictOf(
+  anomalies: AnomalyCollector,
+  { errors, excused }: { errors: number; excused: Record<string, number> },
+) {
+  if (anomalies.total > 0) {
+    const remedy = anomalies.count('unexplained-error') > 0 ? 'set expectedErrors' : 'raise --op-timeout';
+    const reason = `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
+    return { valid: false, reason };
+  }
+  if (errors === 0) {
+    return { valid: true, reason: 'no request failed unexpectedly under load' };
+  }
+  const counts = Object.entries(excused).sort(([, a], [, b]) => b - a);
+  const shares = abbreviate(counts, 3, ([excuse, count]) => `${formatCount(count)} by ${excuse}`);
+  return { valid: true, untested: true, reason: `${plural(errors, 'error')}, all excused: ${formatList(shares)}` };
+}
+
+/** Neither a refusal nor a wait for another client is a failure of the service. */
+function failuresUnderLoad({ history, failures }: ServiceRun): FailedRequest[] {
   const firstIndex = lastEvent(history, 'first-operations')?.index ?? -1;
   const lastIndex = history.find((operation) => isEvent(operation, 'recovery'))?.index ?? Infinity;
+  return failures.filter(({ kind, mayBlock, invocation }) => {
+    const isWaiting = kind === 'timeout' && mayBlock;
+    return kind !== 'other' && !isWaiting && firstIndex < invocation.index && invocation.index < lastIndex;
+  });
+}
+
+/** Returns a function that names what excuses a failure, or gives null if service was due. */
+function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | null {
+  const { history, successes, disruptions, machine, recoveryNs } = run;
   // A node may be ready for one kind of operation, and still be connecting for another.
   const routeOf = ({ node, invocation }: Request): string => `${node} ${invocation.f}`;
   const firstServedNs = new Map(successes.toReversed().map((success) => [routeOf(success), success.endNs]));
   const lastServedNs = new Map(successes.map(({ node, endNs }) => [node, endNs]));
+  const maxStartNs = (lastEvent(history, 'first-operations')?.time ?? 0) + recoveryNs;
+  const isSlow = isOverloaded(run);
 
-  return failures.filter((failure) => {
-    const { invocation, node, beginNs } = failure;
-    const isUnderLoad = firstIndex < invocation.index && invocation.index < lastIndex;
-    const startedNs = firstServedNs.get(routeOf(failure)) ?? maxStartNs(failure, recoveryNs);
-    return isUnderLoad && startedNs <= beginNs && beginNs < (lastServedNs.get(node) ?? 0);
-  });
-}
-
-/** For how long a start explains the failure of an operation that its node never served. */
-function maxStartNs({ kind, sqlState = '' }: FailedRequest, recoveryNs: number): number {
-  if (kind === 'timeout') {
-    return Infinity;
-  }
-  return logicError.test(sqlState) ? 0 : recoveryNs;
-}
-
-function isExplained(failure: FailedRequest, run: ServiceRun): boolean {
-  const { kind, message, mayBlock, beginNs, endNs } = failure;
-  const isWaiting = kind === 'timeout' && mayBlock;
-  if (kind === 'other' || isWaiting || message.includes(idleConnectionNote)) {
-    return true;
-  }
-  if (mayBeTimeout(failure) && run.machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
-    return true;
-  }
-  return run.disruptions.some((disruption) => explains(disruption, failure, run));
-}
-
-function explains(disruption: Disruption, failure: FailedRequest, run: ServiceRun): boolean {
-  const { kind, beginNs, injectedNs = Infinity, endNs } = disruption;
-  switch (kind) {
-    case 'delay':
-      return overlap(failure, withBackoff(disruption, run.recoveryNs)) && mayComeFromDelay(failure, run);
-    case 'optional-outage':
-      return (
-        overlap(failure, { beginNs, endNs: injectedNs + run.failoverNs }) ||
-        overlap(failure, { beginNs: endNs, endNs: endNs + run.failoverNs })
-      );
-    default:
-      return overlap(failure, withBackoff(disruption, run.recoveryNs));
-  }
-}
-
-/** A client that triples its delay after each attempt may sleep twice as long as the fault. */
-function withBackoff({ beginNs, endNs }: Disruption, extraNs: number) {
-  return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
+  return (failure) => {
+    const { node, completion, beginNs, endNs } = failure;
+    const disruption = disruptions.findLast(
+      ({ kind, excuses }) => excuses(failure) && (kind !== 'delay' || mayComeFromDelay(failure, run)),
+    );
+    if (disruption !== undefined) {
+      return disruption.name;
+    }
+    if (beginNs >= (lastServedNs.get(node) ?? 0)) {
+      return `the lasting outage of ${node}`;
+    }
+    const startedNs = firstServedNs.get(routeOf(failure)) ?? (logicError.test(failure.sqlState ?? '') ? 0 : Infinity);
+    if (beginNs < Math.min(startedNs, maxStartNs)) {
+      return `the start of ${node}`;
+    }
+    if (completion.error?.idleConnection) {
+      return 'idle connections';
+    }
+    if (mayBeTimeout(failure) && machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
+      return 'a busy host';
+    }
+    return isSlow && isTimeout(failure) ? overloadExcuse : null;
+  };
 }
 
 /** Whether the client, the database or the service gave up waiting. */
@@ -161,30 +150,8 @@ function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boo
   return failure.status === 503 || soFar.some(mayBeTimeout);
 }
 
-/** Whether a node's errors after the time to recover are too many, or have never let up. */
-function arePersistent(late: readonly FailedRequest[], { failures, recoveryNs }: ServiceRun): boolean {
-  const first = late[0]!;
-  const alike = failures
-    .filter(({ node, beginNs }) => node === first.node && beginNs >= first.beginNs - recoveryNs / 2)
-    .filter((failure) => messagePattern(failure) === messagePattern(first));
-  return late.length > maxStaleConnections || (late.length > 2 && alike.length > maxStaleConnections);
-}
-
-function withoutStaleConnections(failures: readonly FailedRequest[], run: ServiceRun): FailedRequest[] {
-  const faults = run.disruptions.filter(({ kind }) => kind !== 'delay');
-  const late = failures.filter(
-    (failure) =>
-      faults.some(({ endNs }) => endNs < failure.beginNs) && !faults.some((fault) => overlap(fault, failure)),
-  );
-  const stale = [...new Set(late.map(({ node }) => node))]
-    .map((node) => late.filter((failure) => failure.node === node))
-    .filter((ofNode) => !arePersistent(ofNode, run))
-    .flat();
-  return failures.filter((failure) => !stale.includes(failure));
-}
-
 function isOverloaded({ successes, disruptions, opTimeoutNs }: ServiceRun): boolean {
-  const faulty = disruptions.filter(({ kind }) => kind !== 'delay').map((fault) => withBackoff(fault, 0));
+  const faulty = disruptions.filter(({ kind }) => kind !== 'delay').map((fault) => withBackoff(fault));
   return successes
     .filter(({ beginNs, endNs }) => endNs - beginNs >= slowRatio * opTimeoutNs)
     .some((success) => !faulty.some((period) => overlap(success, period)));

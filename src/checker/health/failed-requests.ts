@@ -6,9 +6,6 @@ import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
 import { abbreviate, type ErrorGroup } from '../verdict.ts';
 
-/** Ends the message of a refusal that leaves its operation's outcome unknown. */
-export const lateRefusalNote = 'but an earlier request of the same operation may have taken effect';
-
 /** An error as PostgreSQL sent it. */
 export interface DatabaseError {
   readonly sqlState: string;
@@ -86,10 +83,13 @@ export function failedRequests(
       return [];
     }
 
-    const status = Number(/\b(?:status|status code|HTTP) (\d{3})\b/.exec(error.message)?.[1]) || undefined;
+    const { status } = error;
     const { logged, database, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
     // An error page says little, at great length.
-    const seen = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
+    const text = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
+    const omitsStatus =
+      request.completion.type === 'info' && status !== undefined && !text.includes(`status ${status}`);
+    const seen = omitsStatus ? `${text} (status ${status})` : text;
     const message = withDetail(withDetail(seen, 'logged', logged), 'PostgreSQL reported', database?.message);
     return {
       ...request,
@@ -110,7 +110,7 @@ function withDetail(message: string, label: string, error = ''): string {
 
 /** Removes and returns the first response that can be the one which the client got. */
 function takeResponse(errors: ServerError[], { beginNs, endNs, completion }: Request, status: number | undefined) {
-  const requestLine = /\b([A-Z]+ \/\S*): /.exec(completion.error?.message ?? '')?.[1];
+  const requestLine = completion.error?.request;
   const index = errors.findIndex(
     ({ time, request, status: sent }) =>
       sent === status && beginNs <= time && time <= endNs && (requestLine ?? request) === request,
@@ -126,7 +126,7 @@ function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
     case 'connection-refused':
       return 'connection';
     default:
-      return type === 'info' && status >= 500 && !error?.message.includes(lateRefusalNote) ? 'status' : 'other';
+      return type === 'info' && status >= 500 && !error?.refused ? 'status' : 'other';
   }
 }
 
@@ -146,7 +146,12 @@ export function messagePattern({ kind, redactedMessage, invocation }: FailedRequ
 /** Groups failures by message and source line, the most frequent first. */
 export function groupErrors(failures: readonly FailedRequest[]): ErrorGroup[] {
   return mergeErrors(
-    failures.map((failure) => ({ message: messagePattern(failure), source: failure.source, count: 1 })),
+    failures.map((failure) => ({
+      message: messagePattern(failure),
+      status: failure.status,
+      source: failure.source,
+      count: 1,
+    })),
   );
 }
 
@@ -169,7 +174,7 @@ const maxListedErrors = 12;
 
 /** A line for each group. Those of 5xx responses come first, since faults alone cause the rest. */
 export function describeErrors(groups: readonly (ErrorGroup & { readonly seed?: number })[] = []): string[] {
-  const rank = ({ message }: ErrorGroup): number => (/status 5\d\d/.test(message) ? 0 : 1);
+  const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
   const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
   return abbreviate(sorted, maxListedErrors, (group) => {
     const example = group.seed === undefined ? '' : `; seed ${group.seed}`;

@@ -5,6 +5,7 @@ import { addToSet } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
@@ -75,7 +76,8 @@ export function missedTargets(
   return kinds.flatMap((nemesis) => {
     const effective = faults
       .filter((fault) => fault.nemesis === nemesis && fault.effective)
-      .map((fault) => ({ ...fault, hit: targetsOf(fault, nodes) }));
+      // A bridge or a ring has no side that is cut off, so every node that lost a link counts.
+      .map((fault) => ({ ...fault, hit: fault.hub === undefined ? (fault.hit ?? []) : nodesWith(fault, 'cut') }));
     const hit = new Set(effective.flatMap((fault) => fault.hit));
     // Some faults, such as a leadership transfer, do not target particular nodes, so there are no
     // missed nodes to report.
@@ -94,12 +96,6 @@ export function missedTargets(
     const effect = ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`;
     return [`${formatList(neverTargeted)} ${verb} never ${effect}`];
   });
-}
-
-/** A bridge cuts links of all nodes but those in its middle. A ring cuts some of each. */
-function targetsOf({ hit = [], hub, description }: FaultRecord, nodes: readonly string[]): readonly string[] {
-  const middle = description.split(', bridged by ')[1]?.split(' ') ?? [];
-  return hub === undefined ? hit : nodes.filter((node) => !middle.includes(node));
 }
 
 function isLeaderKnown(faults: readonly FaultRecord[], leaderships: readonly Leadership[]): boolean {
@@ -135,7 +131,7 @@ function uncuttableLinks(history: readonly Operation[]): readonly string[] {
  * Lists what a run did not reach, each with the way to reach it. Most of it applies only to a
  * cluster whose roles were polled.
  */
-export function notTried(history: readonly Operation[], finalRestart = 'none'): string[] {
+export function notTried(history: readonly Operation[], finalRestart = 'none'): { subject: string; line: string }[] {
   const polledNodes = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
   const isPolled = polledNodes.size > 0;
   const isReplicated = polledNodes.size > 1;
@@ -149,30 +145,43 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
   const lastDequeue = beforeRestart.findLast(({ type, f }) => type === 'ok' && f === 'dequeue');
 
   const gaps = [
-    { applies: isReplicated && leaders.size < 2, advice: 'leader change: --nemesis partition:shape=isolate-leader' },
+    {
+      applies: isReplicated && leaders.size < 2,
+      subject: 'leader change',
+      advice: ': --nemesis partition:shape=isolate-leader',
+    },
     {
       applies: isReplicated && !reportsSnapshots,
-      advice: 'snapshots, as far as is known: report snapshotIndex and lastIndex in `status`',
+      subject: 'snapshots',
+      advice: ', as far as is known: report snapshotIndex and lastIndex in `status`',
     },
-    { applies: reportsSnapshots && !reached.has('snapshot'), advice: 'snapshot: lower the snapshot threshold' },
+    {
+      applies: reportsSnapshots && !reached.has('snapshot'),
+      subject: 'snapshot',
+      advice: ': lower the snapshot threshold',
+    },
     {
       applies: isReplicated && reportsSnapshots && !reached.has('catch-up'),
-      advice: 'catch-up by snapshot: keep fewer log entries, and pad messages',
+      subject: 'catch-up by snapshot',
+      advice: ': keep fewer log entries, and pad messages',
     },
     {
       applies: restartIndex >= 0 && lastDequeue?.value === null,
-      advice: 'loss of elements in the final restart (queue drained first): --nemesis kill:target=all',
+      subject: 'loss of elements in the final restart',
+      advice: ' (queue drained first): --nemesis kill:target=all',
     },
     {
       applies: restartIndex < 0 && finalRestart === 'all',
-      advice: 'final restart: it needs a complete run in which no disk was damaged',
+      subject: 'final restart',
+      advice: ': it needs a complete run in which no disk was damaged',
     },
     {
       applies: isPolled && finalRestart !== 'all',
-      advice: 'final restart: --final-restart all',
+      subject: 'final restart',
+      advice: ': --final-restart all',
     },
   ];
-  return gaps.filter(({ applies }) => applies).map(({ advice }) => advice);
+  return gaps.filter(({ applies }) => applies).map(({ subject, advice }) => ({ subject, line: subject + advice }));
 }
 
 interface Leadership {

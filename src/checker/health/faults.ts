@@ -1,23 +1,12 @@
-import type { DiskCounters } from '../../base/ports/conditions.ts';
-import { recordOf } from '../../base/value-checks.ts';
+import { isNumber, isRecord, isText, isTexts, recordOf } from '../../base/value-checks.ts';
+import { effectsOf, faultEventOf } from '../../history/fault-events.ts';
 import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { readAction } from './actions.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 
-/** The nemesis that delays SQL writes. It has nothing to act on if a workload sends none. */
-export const lateWritesName = 'late-writes';
-/** The nemesis that fails requests to stubs. It has nothing to act on if a workload causes none. */
-export const httpErrorsName = 'http-errors';
-
 /**
- * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked
- * by the `fault` field in their values:
- * - `start-X` injects the fault. Its invocation has the target, and the fields of `FaultRecord`
- *   that are known in advance. It completes with `{"fault","evidence","effective"}` once the fault
- *   is active.
- * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with
- *   `{"fault","evidence","effective"}`, or with `"stillActive":true` if healing failed.
+ * Extracts the faults from a history. `history/fault-events.ts` says how they are recorded.
  *
  * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some
  * evidence is only available during the fault and some only afterwards. A fault whose `start-X`
@@ -34,14 +23,13 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
   const starts = new Map<string, Pair>();
   const stops = new Map<string, Pair>();
   for (const pair of pairOperations(operations)) {
-    const { f } = pair.invocation;
-    const name = faultName(pair.invocation);
+    const { phase, fault: name = '' } = faultEventOf(pair.invocation) ?? {};
     // A nemesis may make several attempts to heal a fault. Use the last successful `stop-`
     // operation, or the last attempt if none succeeded.
-    if (f.startsWith('start-') && !starts.has(name)) {
+    if (phase === 'injecting' && !starts.has(name)) {
       starts.set(name, pair);
     }
-    if (f.startsWith('stop-') && (isHealed(pair) || !isHealed(stops.get(name)))) {
+    if (phase === 'healing' && (isHealed(pair) || !isHealed(stops.get(name)))) {
       stops.set(name, pair);
     }
   }
@@ -67,23 +55,10 @@ export function mayHaveEffect({ effective, endTime }: FaultRecord): boolean {
   return effective || endTime === undefined;
 }
 
-/** The evidence of a power cut. The counts include the node's earlier cuts. */
-export function describeDiskLoss(node: string, counters: Pick<DiskCounters, 'lostWrites' | 'tornWrites'>): string {
-  return `${node}: disk lost ${counters.lostWrites} unsynced writes and tore ${counters.tornWrites} so far`;
-}
-
-/** Reads `describeDiskLoss` back: the nodes that have lost or torn writes, and how many. */
-export function diskLossesOf({ evidence }: FaultRecord): { readonly node: string; readonly writes: number }[] {
-  return evidence.flatMap((sentence) => {
-    const [, node = '', lost, torn] = /^(\S+): disk lost (\d+) unsynced writes and tore (\d+)/.exec(sentence) ?? [];
-    const writes = Number(lost) + Number(torn);
-    return writes > 0 ? [{ node, writes }] : [];
-  });
-}
-
 function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
-  const { description, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
-  const nemesis = start.invocation.f.slice('start-'.length);
+  const { description, title, verb, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
+  const nemesis = faultEventOf(start.invocation)!.nemesis;
+  const { unnoticed, lostWrites, warnings } = recordOf(lastStop?.completion?.value);
   const injected = readEvidence(start.completion);
   const healed = readEvidence(lastStop?.completion ?? null);
   const stop = recordOf(lastStop?.completion?.value)['stillActive'] === true ? null : lastStop;
@@ -93,13 +68,19 @@ function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
   return {
     nemesis,
     description: typeof description === 'string' ? description : nemesis,
+    title: isText(title) ? title : undefined,
+    verb: isText(verb) ? verb : undefined,
+    effects: [start.invocation, start.completion, lastStop?.completion].flatMap(effectsOf),
+    unnoticed: unnoticed === true || undefined,
+    lostWrites: isCounts(lostWrites) ? lostWrites : undefined,
+    warnings: isTexts(warnings) ? warnings : undefined,
     startTime: start.invocation.time ?? 0,
     injectedTime: start.completion?.time,
     stopTime: stop?.invocation.time,
     endTime,
     effective: start.completion !== null && (injected.effective || healed.effective),
     leavesQuorum: leavesQuorum === true,
-    action: nemesis === 'action' ? readAction(start.invocation, start.completion) : undefined,
+    action: readAction(start.invocation, start.completion),
     hit: Array.isArray(hit) ? hit.filter((node) => typeof node === 'string') : undefined,
     hub: typeof hub === 'string' ? hub : undefined,
     leader: typeof leader === 'string' || leader === null ? leader : undefined,
@@ -124,11 +105,6 @@ function readEvidence(completion: Operation | null): Pick<FaultRecord, 'evidence
   };
 }
 
-/**
- * Returns the name that links a fault's operations. Falls back to the nemesis name, which may be
- * all that histories from other tools provide.
- */
-export function faultName({ f, value }: Operation): string {
-  const { fault } = recordOf(value);
-  return typeof fault === 'string' ? fault : f.slice(f.indexOf('-') + 1);
+function isCounts(value: unknown): value is Record<string, number> {
+  return isRecord(value) && Object.values(value).every(isNumber);
 }

@@ -1,12 +1,12 @@
 import type { HardCaseValue } from '../../history/event-values.ts';
 import { eventsOf } from '../../history/events.ts';
+import { faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord, HardCaseRecord } from '../verdict.ts';
-import { faultName } from './faults.ts';
 
 /** Extracts the hard cases that a run played. `faults` are those of the same history. */
 export function extractHardCases(history: readonly Operation[], faults: readonly FaultRecord[]): HardCaseRecord[] {
-  const names = new Map(history.map((operation) => [operation.index, faultName(operation)]));
+  const names = new Map(history.map((operation) => [operation.index, faultEventOf(operation)?.fault]));
   const indices = new Map(faults.map(({ operations }, index) => [names.get(operations[0]!), index]));
   const indicesOf = (value: HardCaseValue) => value.faults.flatMap((name) => indices.get(name) ?? []);
   return eventsOf(history, 'hard-case').map(({ value }) => ({ ...value, faults: indicesOf(value) }));

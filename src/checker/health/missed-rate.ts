@@ -1,11 +1,9 @@
 import { formatCount } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
-import { healthyWindows, timeUnderLoad } from './healthy-windows.ts';
+import { healthyWindows, type Period, timeUnderLoad } from './timeline.ts';
 
 /** Operations start at random times, so fewer than this may be halved by chance. */
 const minExpectedOperations = 50;
-
-type Period = ReturnType<typeof timeUnderLoad>;
 
 /** Returns a warning if clients started less than half of `rate` operations per second. */
 export function missedRateWarnings(history: readonly Operation[], rate: number): readonly string[] {

@@ -12,7 +12,7 @@ import { quantile } from '../../base/quantile.ts';
 import type { TimeList } from '../time-list.ts';
 import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
 import { mayHaveEffect } from './faults.ts';
-import { affectedNodes, preserveQuorum } from './healthy-windows.ts';
+import { affectedNodes, preserveQuorum } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
 export interface RequestTimes {

@@ -1,5 +1,5 @@
 // The liveness check during faults. Client operations become `Attempt`s, and each healthy window
-// (see `healthy-windows.ts`) is searched for a long gap between responses. A gap alone proves
+// (see `timeline.ts`) is searched for a long gap between responses. A gap alone proves
 // nothing, because clients may have been idle: several attempts must also have failed in it.
 
 import { formatElapsed, plural } from '../../base/format.ts';
@@ -8,9 +8,9 @@ import { clientPairs, type Operation, type Pair } from '../../history/operation.
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
 import { describeRole } from './fault-coverage.ts';
-import { type HealthyWindow, healthyWindows } from './healthy-windows.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
+import { type HealthyWindow, healthyWindows } from './timeline.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a

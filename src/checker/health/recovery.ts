@@ -2,7 +2,6 @@
 // event. This file turns that into a verdict and, if it is invalid, into the likeliest reason.
 
 import { addToList } from '../../base/multimap.ts';
-import { recordOf } from '../../base/value-checks.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
 import { type HarnessEvent, isEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -103,20 +102,6 @@ function isUnreplacedDown({ unreplaced, silent }: RecoveryValue): boolean {
   return unreplaced !== undefined && silent?.[unreplaced.node]?.exited === true;
 }
 
-/** A new node may exit or be slow if it cannot reach the cluster, but also because of a bug. */
-export function joinWarnings(history: readonly Operation[]): readonly string[] {
-  const replacements = history
-    .filter(({ f }) => f === 'stop-membership')
-    .map(({ value }) => recordOf(recordOf(value)['observed']));
-  const exits = replacements.map(({ joinExit }) => joinExit).filter((sentence) => typeof sentence === 'string');
-  const late = replacements
-    .filter(({ step }) => step !== undefined && step !== 'done')
-    .map(
-      ({ step }) => `a replacement was still at its step "${step}" when its fault ended, and had to go on afterwards`,
-    );
-  return [...exits, ...new Set(late)];
-}
-
 /** Describes each node that has stopped working after damage to its files, as it may. */
 export function damageWarnings(history: readonly Operation[]): readonly string[] {
   const { damaged = [], silent = {} } = lastEvent(history, 'recovery')?.value ?? {};
@@ -145,7 +130,13 @@ function successfulRecovery(
     const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
     const subject = damageWarnings(history).length === 0 ? 'node' : 'undamaged node';
     const reason = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}`;
-    return { valid: true, reason, anomalies: [], stats: statsOf(value) };
+    return {
+      valid: true,
+      reason,
+      hasCaveat: redirecting.length > 0 || undefined,
+      anomalies: [],
+      stats: statsOf(value),
+    };
   }
 
   // This was the recovery from the final restart. The figures are those of the one before it.

@@ -6,9 +6,9 @@
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, type HarnessEvent, lastEvent } from '../../history/events.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
-import { overlap } from './disruptions.ts';
 import type { ServiceRun } from './errors.ts';
 import { describeError, type FailedRequest, messagePattern } from './failed-requests.ts';
+import { overlap } from './timeline.ts';
 
 type Shutdown = ReturnType<typeof toShutdown>;
 

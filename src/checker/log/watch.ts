@@ -4,6 +4,7 @@
 import { formatCount, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
 import { type Fields, isRecord, ownValue, recordOf } from '../../base/value-checks.ts';
+import { faultEventOf } from '../../history/fault-events.ts';
 import { type Operation, sessionOf } from '../../history/operation.ts';
 import { isMarkedFinal } from '../invariants/values.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
@@ -98,9 +99,9 @@ class WatchedStore {
   /** The acknowledged update with the highest revision. */
   #lastUpdate = { invoked: none, revision: none };
 
-  noteAction({ f, type, index }: Operation): void {
-    if (f === 'start-action' && type === 'invoke') {
-      this.#actions.push(index);
+  noteAction(operation: Operation): void {
+    if (faultEventOf(operation)?.phase === 'injecting' && recordOf(operation.value)['action'] !== undefined) {
+      this.#actions.push(operation.index);
     }
   }
 

@@ -78,7 +78,7 @@ export function observationOf(
 ): NodeObservation {
   if (process === null) {
     const detail = exitCode === null ? 'no process' : `exited with ${exitCode}`;
-    return { state: 'dead', detail, pid: null, startCount, connection };
+    return { state: 'dead', detail, exitCode: exitCode ?? undefined, pid: null, startCount, connection };
   }
   const { pid, paused, detail } = process;
   return { state: paused ? 'paused' : 'running', detail, pid, startCount, connection };

@@ -201,7 +201,9 @@ export class NodeProcess implements PodProcess {
   observe(): Promise<NodeObservation> {
     return this.#enqueue(async () => {
       const observation = observationOf(await this.#control.inspect(), this.#lifecycle);
-      return observation.state === 'dead' && this.#isPowerOff ? { ...observation, detail: 'power off' } : observation;
+      return observation.state === 'dead' && this.#isPowerOff
+        ? { ...observation, detail: 'power off', exitCode: undefined }
+        : observation;
     });
   }
 

@@ -307,11 +307,11 @@ export class SimCluster implements Cluster {
   }
 
   async observe(name: string): Promise<NodeObservation> {
-    const { state, exitReason, startCount, isIdle } = this.#node(name);
+    const { state, exitReason, exitCode, startCount, isIdle } = this.#node(name);
     const connection = this.#world.network.portState(name, this.clientAddress(name).port);
 
     if (state === 'dead') {
-      return { state, detail: exitReason, pid: null, startCount, connection };
+      return { state, detail: exitReason, exitCode, pid: null, startCount, connection };
     }
     const detail = isIdle ? `${state} between two jobs` : state;
     // The start count serves as a process ID, because it too changes with every restart.

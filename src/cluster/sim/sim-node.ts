@@ -83,6 +83,7 @@ export class SimNode {
   state: NodeObservation['state'] = 'dead';
   /** How the node's last process ended, for example `power off`. */
   exitReason = 'not started';
+  exitCode: number | undefined;
   startCount = 0;
   /** Whether the node's disk has ever been wiped. */
   joins = false;
@@ -336,14 +337,14 @@ export class SimNode {
     }
   }
 
-  /** Stops the program. Does nothing if the node is dead. */
-  stop(reason: 'killed' | `exited with ${number}`): void {
+  /** Stops the program, with an exit code unless it is killed. Does nothing if the node is dead. */
+  stop(ending: 'killed' | number): void {
     if (this.state === 'dead') {
       return;
     }
     this.trace = this.wholeTrace();
     this.host.crash();
-    this.#markDead(reason);
+    this.#markDead(ending);
   }
 
   /** Stops the program permanently, at the end of the run. */
@@ -353,9 +354,10 @@ export class SimNode {
     this.#runResource?.discard();
   }
 
-  #markDead(reason: string): void {
+  #markDead(ending: string | number): void {
     this.state = 'dead';
-    this.exitReason = reason;
+    this.exitReason = typeof ending === 'number' ? `exited with ${ending}` : ending;
+    this.exitCode = typeof ending === 'number' ? ending : undefined;
     this.endTrace = null;
     this.onFaultsChanged();
     for (const listener of this.#exitListeners.splice(0)) {
@@ -380,7 +382,7 @@ export class SimNode {
         return;
       }
       if (error === null) {
-        this.stop('exited with 0');
+        this.stop(0);
       } else {
         this.exitWithError(error);
       }
@@ -453,7 +455,7 @@ export class SimNode {
     const isShuttingDown = this.#isTerminating && this.#isAllowedDuringShutdown(error);
     const isExpected = isShuttingDown || this.#isCausedByDiskFault(error);
     const { exitCode = 1 } = error as { readonly exitCode?: number };
-    this.stop(`exited with ${exitCode}`);
+    this.stop(exitCode);
     if (this.#program.maintenance?.mayExit.has(this.name)) {
       return;
     }
@@ -501,7 +503,7 @@ export class SimNode {
     this.hasCompleted = true;
     this.onFaultsChanged();
     this.#processClock.setTimer(Math.max(0, intervalMs - elapsedMs), () => {
-      this.stop('exited with 0');
+      this.stop(0);
       this.start().catch(() => undefined);
     });
   }

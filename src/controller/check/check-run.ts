@@ -24,12 +24,7 @@ import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
-import {
-  checkRecovery,
-  damageWarnings,
-  joinWarnings,
-  withStuckNodesUnrecovered,
-} from '../../checker/health/recovery.ts';
+import { checkRecovery, damageWarnings, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
@@ -82,7 +77,7 @@ export function checkRun(
     checkers: withStuckNodesUnrecovered(results),
     summary: results.summary + ineffectiveFaultsNote(results),
     servers: spec.system.servers && describeServers(spec.system),
-    notTried: spec.script === null ? notTried(history, spec.finalRestart) : undefined,
+    notTried: spec.script === null ? notTried(history, spec.finalRestart).map(({ line }) => line) : undefined,
     unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
     errors: service.errors,
     warnings: [...service.warnings, ...collectWarnings(spec, history, results)],
@@ -206,7 +201,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...restartWarnings(history),
     ...damageWarnings(history),
     ...waitWarnings(history),
-    ...joinWarnings(history),
+    ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),
     ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
     ...coverage,
     ...skippedFeatures(history),
@@ -297,7 +292,9 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   }
   if (count > 0) {
     const reason = `${plural(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;
-    return { valid: true, reason: missedCount === 0 ? reason : `${reason}, but ${missed}`, anomalies: [] };
+    return missedCount === 0
+      ? { valid: true, reason, anomalies: [] }
+      : { valid: true, reason: `${reason}, but ${missed}`, hasCaveat: true, anomalies: [] };
   }
   const reason = `${formatNemeses(spec.nemeses)} was requested, but the run was stopped before the first fault`;
   return { valid: 'unknown', reason, anomalies: [] };

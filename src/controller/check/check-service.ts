@@ -3,7 +3,6 @@
 
 import { redact } from '../../base/secrets/secrets.ts';
 import type { Checker } from '../../checker/compose.ts';
-import { disruptionsOf } from '../../checker/health/disruptions.ts';
 import { checkErrors, type ServiceRun } from '../../checker/health/errors.ts';
 import {
   type FailedRequest,
@@ -15,6 +14,7 @@ import {
 } from '../../checker/health/failed-requests.ts';
 import type { MachineLoad } from '../../checker/health/machine.ts';
 import { checkShutdowns, shutdownWarnings } from '../../checker/health/shutdowns.ts';
+import { disruptionsOf } from '../../checker/health/timeline.ts';
 import type { ErrorGroup } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isBuiltIn } from '../spec/definitions.ts';
@@ -46,15 +46,16 @@ export function checkService(
   }
 
   const expected = system.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+  const recoveryNs = Math.max(spec.recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6;
+  const fallbackNs = system.fallbackMs * 1e6;
   const run: ServiceRun = {
     history,
     successes: requests.filter(({ completion }) => completion.type === 'ok'),
     failures: failures.filter((failure) => !isExpected(failure, expected)),
-    disruptions: disruptionsOf(history, { nodes: spec.nodes, ...system }),
+    disruptions: disruptionsOf(history, { ...system, nodes: spec.nodes, recoveryNs, fallbackNs }),
     machine,
     opTimeoutNs: spec.opTimeoutMs[0] * 1e6,
-    recoveryNs: Math.max(spec.recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6,
-    failoverNs: system.fallbackMs * 1e6,
+    recoveryNs,
   };
 
   const { result, warnings } = checkErrors(run);

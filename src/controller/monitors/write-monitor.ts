@@ -1,3 +1,4 @@
+import { faultEventOf } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import type { TraitTable } from '../../history/operation-traits.ts';
 import type { WriteMonitor } from '../../nemesis/ports.ts';
@@ -17,9 +18,10 @@ export function createWriteMonitor(
   let writeCount = 0;
 
   const observe = (operation: NewOperation): void => {
-    const { process, type, f, node } = operation;
+    const { process, type, node } = operation;
     if (process === 'nemesis') {
-      if (f.startsWith('stop-')) {
+      const phase = faultEventOf(operation)?.phase;
+      if (phase === 'healing' || phase === 'healed') {
         inFlight.clear();
         pendingNodes = new Set(nodes);
       }

@@ -5,7 +5,7 @@ import { formatList } from '../../checker/verdict.ts';
 import type { Feature, MissingFeature } from '../../cluster/features.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
-import { getNemesisKind, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 
 /** The default faults that a run left out for lack of one feature. */
@@ -43,7 +43,7 @@ export function availableFaults(
 
 /** An operator's action without a fault inside it does not count. */
 export function injectsFaults(nemeses: readonly NemesisSpec[]): boolean {
-  return nemeses.some(({ name, options }) => name !== action.name || options['fault'] !== 'none');
+  return nemeses.some(({ name, options }) => isModule(name) || (getNemesisKind(name).injectsFaults?.(options) ?? true));
 }
 
 /** Names what `availableFaults` leaves out. */

@@ -44,6 +44,7 @@ const minTimeoutMs = 10_000;
 const baselineMs = 400;
 const followUpMs = 700;
 const maxQuotedChars = 300;
+const maxSubjectChars = 50;
 
 export function createActionFault(stored: FaultTarget, cluster: Cluster): Fault {
   if (!v.is(targetSchema, stored)) {
@@ -77,8 +78,12 @@ function evidenceOf({ action, node }: ActionTarget, error: string | null): Evide
 }
 
 function plainAction(target: ActionTarget, cluster: Cluster): Fault {
+  const description = `${target.action} on ${target.node}`;
   return {
-    description: `${target.action} on ${target.node}`,
+    description,
+    title: description,
+    effects: [{ kind: 'custom', nodes: [target.node] }],
+    action: { name: target.action, node: target.node },
     leavesQuorum: true,
     hit: [],
     inject: async () => {
@@ -121,7 +126,7 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
   const method = pauseMethods.includes('signal') ? 'signal' : pauseMethods[0];
   const inner = { kill, power, pause }[fault].createFault({ nodes: [node], signal: 'kill', method }, cluster);
   const { when, event, nth = 1 } = breakpoint;
-  const point = `${when} ${event}${nth > 1 ? ` (#${nth})` : ''}`;
+  const numbered = nth > 1 ? `${event} (#${nth})` : event;
 
   let pending: Promise<string | null> = Promise.resolve(null);
   let response: Evidence | undefined;
@@ -170,5 +175,23 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
     }
     return { ...healed, evidence: [...healed.evidence, ...evidenceOf(target, await pending).evidence] };
   };
-  return { ...inner, description: `${target.action} on ${target.node}, ${fault} ${node}: ${point}`, inject, heal };
+
+  const title = `${target.action} on ${target.node}, ${fault} ${node}`;
+  return {
+    description: `${title}: ${when} ${numbered}`,
+    title,
+    effects: [{ kind: 'custom', nodes: [target.node] }, ...inner.effects],
+    action: { name: target.action, node: target.node, fault, point: `${when} ${abbreviateEvent(numbered)}` },
+    leavesQuorum: inner.leavesQuorum,
+    hit: inner.hit,
+    inject,
+    heal,
+  };
+}
+
+/** Keeps the call, and the end of its path or log line, which says the most. */
+function abbreviateEvent(event: string): string {
+  const [call, ...words] = event.split(' ');
+  const subject = words.join(' ');
+  return subject.length > maxSubjectChars ? `${call} …${subject.slice(-maxSubjectChars)}` : event;
 }

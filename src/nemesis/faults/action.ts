@@ -36,6 +36,7 @@ export const action: NemesisKind = {
   usesBreakpoints: (options, system) =>
     demandsStrikes(options) ||
     (!('fault' in options) && existingNodesOf(system) === null && survivedFaults(system).length > 0),
+  injectsFaults: ({ fault }) => fault !== 'none',
   createFault: createActionFault,
   randomOptions: () => ({}),
 };

@@ -8,6 +8,7 @@ import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
+import { fitTitle } from '../../checker/episodes.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
 import { isComposeProject } from '../../system/image.ts';
@@ -87,9 +88,14 @@ function createFault(nodes: readonly string[], changes: readonly ClockChange[], 
   const clocks = present(cluster.clocks, 'the backend has no clock faults');
   const inverse = changes.map(inverseOf);
 
+  const parts = nodes.map((node, index) => ({ node, change: describeChange(changes[index]!) }));
+  const details = parts.map(({ node, change }) => `${node} ${change}`).join(', ');
+
   let injected: ClockEvidence | null = null;
   return {
-    description: nodes.map((node, index) => `${node} ${describeChange(changes[index]!)}`).join(', '),
+    description: parts.map(({ node, change }) => `${node} clock ${change}`).join(', '),
+    title: fitTitle(`clock ${details}`, `clock ${nodes.join(' ')}`),
+    effects: [{ kind: 'skewed', nodes }],
     // A node with a faulty clock may start elections too early, so count it as unavailable.
     // Progress is expected only if the other nodes form a quorum.
     leavesQuorum: leavesQuorum(cluster, nodes),
@@ -130,9 +136,9 @@ function parseChange(recorded: unknown): ClockChange {
 
 function describeChange({ rate, jumpMs }: ClockChange): string {
   if (rate !== undefined) {
-    return `clock runs at ${rate.toFixed(3)} times real time`;
+    return `runs at ${rate.toFixed(3)} times real time`;
   }
-  return `clock jumps by ${(jumpMs ?? 0) / 1000} s`;
+  return `jumps by ${(jumpMs ?? 0) / 1000} s`;
 }
 
 /** One reading for each node, which is null if its clocks could not be read. */

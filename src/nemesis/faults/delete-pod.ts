@@ -31,6 +31,10 @@ function createFault(nodes: readonly string[], cluster: Cluster): Fault {
 
   return {
     description: nodes.join(' '),
+    effects: [
+      { kind: 'down', nodes, by: 'term' },
+      { kind: 'reconfigured', nodes },
+    ],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {

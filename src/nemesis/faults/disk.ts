@@ -5,13 +5,12 @@ import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
-import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
-import type { NewOperation } from '../../history/operation.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createFileDamage, damageChooser, damageTypes } from './file-damage.ts';
+import { hasExitedByItself } from './outage.ts';
 import { createRollback, followersOf } from './rollback.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
@@ -133,6 +132,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
   const before = new Map<string, DiskCounters>();
   return {
     description: `${fault} on ${nodes.join(' ')}`,
+    effects: [{ kind: fault === 'slow' ? 'slow-disk' : 'faulty-disk', nodes }],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
 
@@ -151,12 +151,24 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
       for (const index of nodes.keys()) {
         await disks.heal(impairmentName(name, index));
       }
-      for (const node of nodes) {
+      const touched: string[] = [];
+      for (const [node, baseline] of before) {
+        if (wasUsed(baseline, await disks.counters(node))) {
+          touched.push(node);
+        }
         await cluster.restart(node);
       }
-      return evidence;
+      if (touched.length === 0) {
+        return { ...evidence, unnoticed: true };
+      }
+      return fault === 'slow' ? evidence : { ...evidence, effects: [{ kind: 'damaged', nodes: touched }] };
     },
   };
+}
+
+/** Every call counts, because one that is still pending may yet turn out slow, or fail. */
+function wasUsed(before: DiskCounters, after: DiskCounters): boolean {
+  return after.operations !== before.operations || after.refused.ENOSPC !== before.refused.ENOSPC;
 }
 
 /**
@@ -225,8 +237,6 @@ const corruptionPhrases = [
   'bad file format',
 ];
 const corruptionPattern = new RegExp(corruptionPhrases.join('|'), 'i');
-/** Matches the state of a process that exited with an error, and not by SIGKILL. */
-const errorExitPattern = /^exited with (?!0|137)/;
 
 /**
  * Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later.
@@ -247,6 +257,10 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
   const disks = present(cluster.disks, 'the backend supports this fault');
   return {
     description: `bitflip on ${nodes.join(' ')}`,
+    effects: [
+      { kind: 'restarted', nodes, by: 'kill' },
+      { kind: 'faulty-disk', nodes },
+    ],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
 
@@ -265,7 +279,8 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
           ? `${node}: no data to corrupt`
           : `${node}: flipped bit ${flip.bit} of byte ${flip.byte} of ${flip.path}`;
       });
-      return { evidence, effective: false, observed: { flipped } };
+      const damaged = nodes.filter((_, index) => flipped[index] != null);
+      return { evidence, effective: false, effects: [{ kind: 'damaged', nodes: damaged }], observed: { flipped } };
     },
 
     heal: async (name) => {
@@ -285,19 +300,10 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
           ({ detail, output }, index) => `${nodes[index]}: process ${detail}, last output: ${output}`,
         ),
         effective: results.some(
-          ({ detail, output }) => corruptionPattern.test(output) || errorExitPattern.test(detail),
+          (result) => corruptionPattern.test(result.output) || (hasExitedByItself(result) && result.exitCode !== 0),
         ),
         observed: { states: results.map(({ state }) => state) },
       };
     },
   };
-}
-
-/** Returns the nodes whose disks this operation fills up, makes fail or corrupts. */
-export function nodesDamagedBy({ process, f, value }: NewOperation): readonly string[] {
-  if (process !== 'nemesis' || f !== 'start-disk') {
-    return [];
-  }
-  const { hit, target } = recordOf(value);
-  return isTexts(hit) && recordOf(target)['fault'] !== 'slow' ? hit : [];
 }

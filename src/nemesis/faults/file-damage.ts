@@ -97,10 +97,10 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
   };
 
   const repairIfExited = async ([node, changes]: [string, readonly Damage[]]): Promise<readonly string[]> => {
-    const { detail } = await cluster.observe(node);
+    const { detail, exitCode } = await cluster.observe(node);
     const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
     const reaction = `${node}: process ${detail}, last output: ${output}`;
-    if (!hasExitedByItself(detail)) {
+    if (!hasExitedByItself({ exitCode })) {
       return [reaction];
     }
     const repairs = await whileDown(cluster, maintenance, node, async () =>
@@ -111,11 +111,17 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
 
   return {
     description: `${type} of ${globs} on ${nodes.join(' ')}`,
+    effects: [
+      { kind: 'restarted', nodes, by: 'kill' },
+      { kind: 'faulty-disk', nodes },
+    ],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {
       const evidence = (await Promise.all(nodes.map(damage))).flat();
-      return { evidence, effective: damages.size > 0, observed: { damaged: [...damages.keys()] } };
+      const damaged = [...damages.keys()];
+      const effects = [{ kind: 'damaged', nodes: damaged }] as const;
+      return { evidence, effective: damaged.length > 0, effects, observed: { damaged } };
     },
     heal: async () => {
       const evidence = (await Promise.all([...damages].map(repairIfExited))).flat();

@@ -1,10 +1,11 @@
 import { plural } from '../../base/format.ts';
-import { httpErrorsName } from '../../checker/health/faults.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import type { NemesisKind } from '../nemesis.ts';
+import { counted } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { parseNodesOption, targetedNodes } from '../targets.ts';
 
+const name = 'http-errors';
 const moments = ['after', 'before'] as const;
 
 /**
@@ -15,7 +16,7 @@ const defaultStatuses = { before: [429, 500, 503], after: [500, 502, 504] };
 
 /** The nemesis that makes outside services fail. */
 export const httpErrors: NemesisKind = {
-  name: httpErrorsName,
+  name,
   summary: 'answers requests to the stubs of outside services with 429 or 5xx',
   options: {
     nodes: 'the stubs, joined by + (default: all, and each alone)',
@@ -26,10 +27,10 @@ export const httpErrors: NemesisKind = {
 
   create: (options, context) => {
     const { random } = context;
-    const named = parseNodesOption(options, httpErrorsName, context);
-    const percent = parseNumberOption(httpErrorsName, 'percent', options.get('percent') ?? '70', 1, 100);
+    const named = parseNodesOption(options, name, context);
+    const percent = parseNumberOption(name, 'percent', options.get('percent') ?? '70', 1, 100);
     const text = options.get('status');
-    const status = text === undefined ? null : Math.trunc(parseNumberOption(httpErrorsName, 'status', text, 400, 599));
+    const status = text === undefined ? null : Math.trunc(parseNumberOption(name, 'status', text, 400, 599));
 
     const isRefusal = status !== null && (status < 500 || status === 503) && !options.has('when');
     const cycle = new ShuffledCycle(
@@ -54,6 +55,7 @@ export const httpErrors: NemesisKind = {
 
     return {
       description: `${status} from ${nodes.join(' ')} ${when} it acts`,
+      effects: [{ kind: 'failing', nodes }],
       leavesQuorum: false,
       hit: cluster.nodes,
       inject: async (fault) => {
@@ -68,7 +70,8 @@ export const httpErrors: NemesisKind = {
           ({ node, requests, errors }) =>
             `${errors} of ${plural(requests, 'request')} to ${node} got status ${status} ${when} the stub acted`,
         );
-        return { evidence, effective: counts.some(({ errors }) => errors > 0), observed: { counts } };
+        const total = counts.reduce((sum, { errors }) => sum + errors, 0);
+        return { evidence, ...counted(total), observed: { counts } };
       },
     };
   },

@@ -28,12 +28,10 @@ export const kill: NemesisKind = {
   },
   isInjectable: ({ maintenance }, options) => maintenance !== null || options.get('data') !== 'erase',
   createFault: (target, cluster) => {
-    const stop = createNodeStopper(target, cluster);
-    return createOutage(
-      targetedNodes(target, cluster),
-      cluster,
-      target['data'] === 'erase' ? erasing(stop, cluster) : stop,
-    );
+    const signal = parseChoice(target['signal'], signals, 'signal');
+    const stopProcess = createNodeStopper(signal, cluster);
+    const stop = target['data'] === 'erase' ? erasing(stopProcess, cluster) : stopProcess;
+    return { ...createOutage(targetedNodes(target, cluster), cluster, signal, stop), verb: 'kill' };
   },
   randomOptions: (random) => {
     const target = randomTargetOption(random);

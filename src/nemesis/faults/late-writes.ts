@@ -1,14 +1,14 @@
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
-import { lateWritesName } from '../../checker/health/faults.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, survives } from '../../system/dependencies.ts';
 import type { NemesisKind } from '../nemesis.ts';
+import { counted } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 
 /** The nemesis that widens the windows of races between SQL statements. */
 export const lateWrites: NemesisKind = {
-  name: lateWritesName,
+  name: 'late-writes',
   summary: 'makes SQL writes wait before they run or before they commit',
   options: {},
   create: () => async (cluster) => ({ nodes: databasesWithLateWrites(cluster.system) }),
@@ -18,6 +18,7 @@ export const lateWrites: NemesisKind = {
     const databases = present(cluster.databases, 'the cluster cannot delay writes');
     return {
       description: nodes.join(' '),
+      effects: [{ kind: 'delaying', nodes }],
       leavesQuorum: true,
       hit: [],
       inject: async (fault) => {
@@ -27,7 +28,7 @@ export const lateWrites: NemesisKind = {
       heal: async (fault) => {
         const { run, commit } = databases.heal(fault);
         const evidence = [`${plural(run, 'write')} waited before running, and ${commit} before committing`];
-        return { evidence, effective: run + commit > 0, observed: { run, commit } };
+        return { evidence, ...counted(run + commit), observed: { run, commit } };
       },
     };
   },
@@ -36,5 +37,7 @@ export const lateWrites: NemesisKind = {
 
 /** The names of the dependencies that declare this nemesis. */
 export function databasesWithLateWrites(system: SystemDefinition): readonly string[] {
-  return [...dependenciesOf(system)].filter(([, database]) => survives(database, lateWritesName)).map(([name]) => name);
+  return [...dependenciesOf(system)]
+    .filter(([, database]) => survives(database, lateWrites.name))
+    .map(([name]) => name);
 }

@@ -4,6 +4,7 @@
 // The shape `wipe` has no stages: see replacement.ts.
 
 import { nowMs } from '../../base/ports/clock.ts';
+import { fitTitle } from '../../checker/episodes.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
   awaitMembership,
@@ -61,6 +62,7 @@ const healTimeoutMs = 30_000;
  */
 export const membership: NemesisKind = {
   name: 'membership',
+  needsLeader: true,
   impact: 'planned-change',
   summary: 'removes nodes from the cluster, replaces them or makes them learners; all become voters again afterwards',
   options: {
@@ -146,8 +148,11 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
   const provesEffect = ({ stage, confirmedBy }: Confirmation): boolean =>
     isMajority(confirmedBy, stage) && !preexisting.includes(stage);
 
+  const description = `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join(shape === 'concurrent' ? '; ' : '; then ')}`;
   return {
-    description: `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join(shape === 'concurrent' ? '; ' : '; then ')}`,
+    description,
+    title: fitTitle(`membership ${description}`, `membership ${shape}`),
+    effects: [{ kind: 'reconfigured', nodes: hit }],
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,
 

@@ -2,10 +2,12 @@ import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
+import { fitTitle } from '../../checker/episodes.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
+import { counted } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
@@ -121,6 +123,8 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
 
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
+    title: fitTitle(`network ${fault} on ${nodes.join(' ')}`, `network ${nodes.join(' ')}`),
+    effects: [{ kind: 'degraded', nodes }],
     // The links between the other nodes stay healthy, so those nodes can make progress if they form
     // a majority.
     leavesQuorum: leavesQuorum(cluster, nodes),
@@ -141,16 +145,16 @@ function withCounters(fault: FaultType, { injector, links, condition }: Degradat
   const baseline = new Map<Link, LinkTraffic>();
   return {
     inject: async (name) => {
-      await injector.degrade(name, links, condition);
       for (const link of links) {
         baseline.set(link, await injector.traffic(link));
       }
+      await injector.degrade(name, links, condition);
       return { evidence: [], effective: false, observed: {} };
     },
     heal: async (name) => {
       const { all, affected, share } = await countAffected(injector, fault, baseline);
       await injector.restore(name);
-      return { evidence: [`link counters: ${share}`], effective: affected > 0, observed: { all, affected } };
+      return { evidence: [`link counters: ${share}`], ...counted(affected), observed: { all, affected } };
     },
   };
 }

@@ -1,7 +1,6 @@
 import { type Cluster, type NodeObservation, servingNodes } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
-import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
-import { parseChoice } from '../options.ts';
+import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 
 /**
@@ -9,27 +8,26 @@ import { leavesQuorum } from '../targets.ts';
  */
 export const signals = ['kill', 'term'] as const;
 
-/** Whether a node's observed `detail` shows an exit that no kill or power cut has caused. */
-export function hasExitedByItself(detail: string): boolean {
-  return /^exited with (?!137)/.test(detail);
+/** Whether a node has exited, and no kill or power cut was the cause. 137 stands for SIGKILL. */
+export function hasExitedByItself({ exitCode }: Pick<NodeObservation, 'exitCode'>): boolean {
+  return exitCode !== undefined && exitCode !== 137;
 }
 
-/** Returns a function that stops a node with the signal named in a recorded target. */
-export function createNodeStopper({ signal }: FaultTarget, cluster: Cluster): (node: string) => Promise<void> {
-  const isKilled = parseChoice(signal, signals, 'signal') === 'kill';
-  return (node) => (isKilled ? cluster.kill(node) : cluster.terminate(node));
+export type Signal = (typeof signals)[number];
+
+export function createNodeStopper(signal: Signal, cluster: Cluster): (node: string) => Promise<void> {
+  return (node) => (signal === 'kill' ? cluster.kill(node) : cluster.terminate(node));
 }
 
 /**
  * Creates the fault used by the `kill` and `power` nemeses. It kills each node by calling `stop`,
- * and restarts the nodes when the fault ends. After the restart, `extraEvidence` returns additional
- * evidence, one sentence per observation.
+ * and restarts the nodes when the fault ends.
  */
 export function createOutage(
   nodes: readonly string[],
   cluster: Cluster,
+  by: Signal | 'power',
   stop: (node: string) => Promise<void>,
-  extraEvidence: (nodes: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Fault {
   const before = new Map<string, NodeObservation>();
   /**
@@ -81,11 +79,17 @@ export function createOutage(
     const effective = after.some(
       ([node, { startCount }]) => killed.includes(node) && startCount > before.get(node)!.startCount,
     );
-    evidence.push(...(await extraEvidence(nodes)));
     return { evidence, effective, observed: { after: Object.fromEntries(after) } };
   };
 
-  return { description: nodes.join(' '), leavesQuorum: leavesQuorum(cluster, nodes), hit: nodes, inject, heal };
+  return {
+    description: nodes.join(' '),
+    effects: [{ kind: 'down', nodes, by }],
+    leavesQuorum: leavesQuorum(cluster, nodes),
+    hit: nodes,
+    inject,
+    heal,
+  };
 }
 
 /**

@@ -7,6 +7,7 @@ import { plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
 import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
+import { counted } from '../nemesis.ts';
 import { allowedChoices, parseChoice, randomChoiceOption } from '../options.ts';
 import {
   isNodeList,
@@ -169,9 +170,13 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
   const probe = cluster.partitions.probe?.bind(cluster.partitions);
   // With more than two sides, only the middle node reaches a majority, and its log may be too old.
   const isStar = shape === 'bridge' && groups.length > 3;
+  const description = describePartition(shape, groups);
 
   return {
-    description: describePartition(shape, groups),
+    description,
+    title: description,
+    verb: shape === 'isolate-leader' || shape === 'isolate-one' ? 'isolate' : undefined,
+    effects: [{ kind: 'cut', links, shape }],
     leavesQuorum: !isStar && leavesQuorum(cluster, hit, links),
     hit,
     hub: hub ?? undefined,
@@ -196,7 +201,7 @@ function countedCut(cluster: Cluster, links: readonly Link[]): Cut {
       const packets = (await countDropped(cluster, links)).packets - earlierPackets;
       await cluster.partitions.heal(name);
       const sentence = `packet counters: ${plural(packets, 'packet')} dropped on ${plural(links.length, 'cut link')}`;
-      return { evidence: [sentence], effective: packets > 0, observed: { packets } };
+      return { evidence: [sentence], ...counted(packets), observed: { packets } };
     },
   };
 }

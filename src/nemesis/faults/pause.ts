@@ -49,6 +49,8 @@ export const pause: NemesisKind = {
 function createFault(nodes: readonly string[], method: PauseMethod, cluster: Cluster): Fault {
   return {
     description: `${nodes.join(' ')} (${method})`,
+    verb: 'pause',
+    effects: [{ kind: 'paused', nodes }],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: () => inject(cluster, nodes, method),

@@ -1,6 +1,6 @@
 import { present } from '../../base/assert.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import { describeDiskLoss } from '../../checker/health/faults.ts';
+import { fitTitle } from '../../checker/episodes.ts';
 import { abbreviate } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
@@ -93,11 +93,12 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
     spared.set(node, await faults.cut(node, files));
   };
 
-  const describeLoss = async (node: string): Promise<string> => {
-    const counters = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
+  const measureLoss = async (node: string) => {
+    const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
     const paths = abbreviate(spared.get(node) ?? [], 3, String).join(', ');
     const note = paths === '' ? '' : `; spared, unless files=all: ${paths}`;
-    return describeDiskLoss(node, counters) + note;
+    const sentence = `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
+    return { node, writes: lostWrites + tornWrites, sentence };
   };
 
   const describeCrashPoint = async (): Promise<readonly string[]> => {
@@ -111,10 +112,20 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
     return [diskCall === null ? notReached : `${first}: power cut before ${point} (${diskCall})`];
   };
 
-  const fault = createOutage(nodes, cluster, cutPower, async (hit) => [
-    ...(await describeCrashPoint()),
-    ...(await Promise.all(hit.map(describeLoss))),
-  ]);
+  const outage = createOutage(nodes, cluster, 'power', cutPower);
+  const fault: Fault = {
+    ...outage,
+    title: fitTitle(`power cut ${outage.description}`),
+    heal: async (name) => {
+      const healed = await outage.heal(name);
+      const losses = await Promise.all(nodes.map(measureLoss));
+      return {
+        ...healed,
+        evidence: [...healed.evidence, ...(await describeCrashPoint()), ...losses.map(({ sentence }) => sentence)],
+        lostWrites: Object.fromEntries(losses.map(({ node, writes }) => [node, writes])),
+      };
+    },
+  };
   // Only numbered crash points must all be reached for a verdict.
   if (typeof call !== 'number') {
     return fault;

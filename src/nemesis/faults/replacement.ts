@@ -38,6 +38,8 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
 
   return {
     description: `wipe ${node}: it is ${isRunning ? 'removed' : 'killed, removed'}, wiped and added`,
+    title: `membership wipe ${node}`,
+    effects: [{ kind: 'reconfigured', nodes: [node] }],
     leavesQuorum: leavesQuorum(cluster, [node]),
     hit: [node],
 
@@ -60,7 +62,11 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
         return { evidence: [], effective: false, observed: {} };
       }
       await replacement.finish(after(joinTimeoutMs));
-      return { ...replacement.takeEvidence(), stillActive: replacement.step === 'done' ? undefined : true };
+      return {
+        ...replacement.takeEvidence(),
+        warnings: replacement.warnings(),
+        stillActive: replacement.step === 'done' ? undefined : true,
+      };
     },
   };
 }
@@ -116,11 +122,17 @@ class Replacement {
     return this.#advanceUntil(() => this.step === 'done', deadline);
   }
 
+  /** A new node may exit or be slow if it cannot reach the cluster, but also because of a bug. */
+  warnings(): string[] {
+    const late = `a replacement was still at its step "${this.step}" when its fault ended, and had to go on afterwards`;
+    return [this.#joinExit ?? [], this.step === 'done' ? [] : late].flat();
+  }
+
   /** Returns what has happened since the last call. */
   takeEvidence(): Evidence {
     const evidence = [...this.#evidence].map((sentence) => `${this.node}: ${sentence}`);
     this.#evidence.clear();
-    return { evidence, effective: this.step !== 'remove', observed: { step: this.step, joinExit: this.#joinExit } };
+    return { evidence, effective: this.step !== 'remove', observed: { step: this.step } };
   }
 
   async #advanceUntil(isReached: () => boolean, deadline: Deadline): Promise<void> {
@@ -184,9 +196,9 @@ class Replacement {
   async #hasJoined(): Promise<boolean> {
     const cluster = this.#cluster;
     const { node } = this;
-    const { detail } = await cluster.observe(node);
+    const { detail, exitCode } = await cluster.observe(node);
     // If another fault has killed the node, that fault restarts it.
-    if (hasExitedByItself(detail)) {
+    if (hasExitedByItself({ exitCode })) {
       const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
       this.obstacle = `it ${detail}, last output: ${output}`;
       this.#joinExit = `${node} ${detail} while it joined, and was started again: ${output}`;

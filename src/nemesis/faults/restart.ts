@@ -2,9 +2,9 @@ import { UsageError } from '../../base/errors.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes } from '../../cluster/membership.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, randomChoiceOption, ShuffledCycle } from '../options.ts';
+import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
-import { createNodeStopper, signals } from './outage.ts';
+import { createNodeStopper, type Signal, signals } from './outage.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';
 
 const addressChoices = ['new', 'same'] as const;
@@ -35,21 +35,18 @@ export const restart: NemesisKind = {
     createFault(
       targetedNodes(target, cluster),
       target['addresses'] === 'new',
-      createNodeStopper(target, cluster),
+      parseChoice(target['signal'], signals, 'signal'),
       cluster,
     ),
   randomOptions: (random) => randomChoiceOption(random, 'addresses', addressChoices),
 };
 
-function createFault(
-  nodes: readonly string[],
-  movesNodes: boolean,
-  stop: (node: string) => Promise<void>,
-  cluster: Cluster,
-): Fault {
+function createFault(nodes: readonly string[], movesNodes: boolean, signal: Signal, cluster: Cluster): Fault {
+  const stop = createNodeStopper(signal, cluster);
+  const restarted = { kind: 'restarted', nodes, by: signal } as const;
   const order = nodes.join(', then ');
   if (!movesNodes) {
-    return rollingRestart(cluster, nodes, order, async (node) => {
+    return rollingRestart(cluster, nodes, { description: order, effects: [restarted] }, async (node) => {
       await stop(node);
       await cluster.restart(node);
       return 'at the same address';
@@ -62,7 +59,8 @@ function createFault(
       remedy: 'Replay the run in a simulation: --backend sim.',
     });
   }
-  return rollingRestart(cluster, nodes, `${order}, each at a new address`, async (node) => {
+  const effects = [restarted, { kind: 'reconfigured', nodes }] as const;
+  return rollingRestart(cluster, nodes, { description: `${order}, each at a new address`, effects }, async (node) => {
     const before = addressOf(cluster, node);
     await stop(node);
     await addresses.move(node);

@@ -29,6 +29,7 @@ export function createRollback(node: string, cluster: Cluster): Fault {
 
   return {
     description: `rollback on ${node}`,
+    effects: [{ kind: 'faulty-disk', nodes: [node] }],
     leavesQuorum: leavesQuorum(cluster, [node]),
     hit: [node],
 
@@ -45,6 +46,7 @@ export function createRollback(node: string, cluster: Cluster): Fault {
         return {
           evidence: [`${node}: spared, as it has not followed one leader throughout`],
           effective: false,
+          unnoticed: true,
           observed: {},
         };
       }
@@ -57,6 +59,10 @@ export function createRollback(node: string, cluster: Cluster): Fault {
       return {
         evidence: [`${node}: restarted on a copy from entry ${copied}, after it had reported entry ${reached}`],
         effective: reached !== copied,
+        effects: [
+          { kind: 'restarted', nodes: [node], by: 'kill' },
+          { kind: 'damaged', nodes: [node] },
+        ],
         observed: { copied, reached },
       };
     },

@@ -31,11 +31,12 @@ export async function orderLeaderLast(cluster: Cluster, random: Random): Promise
 export function rollingRestart(
   cluster: Cluster,
   nodes: readonly string[],
-  description: string,
+  { description, effects }: Pick<Fault, 'description' | 'effects'>,
   restart: (node: string) => Promise<string>,
 ): Fault {
   return {
     description,
+    effects,
     // The fault preserves a majority, because only one node is down at a time.
     leavesQuorum: true,
     hit: [],

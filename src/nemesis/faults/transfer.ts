@@ -18,6 +18,7 @@ const pollIntervalMs = 20;
  */
 export const transfer: NemesisKind = {
   name: 'transfer',
+  needsLeader: true,
   impact: 'planned-change',
   summary: 'transfers the leadership to another random voter, several times in a row',
   options: { hops: 'number of consecutive transfers, from 1 to 20 (3)' },
@@ -56,6 +57,7 @@ async function chooseTransferees(
 function createFault(transferees: readonly string[], cluster: Cluster): Fault {
   return {
     description: `to ${transferees.join(', then ')}`,
+    effects: [{ kind: 'reconfigured', nodes: transferees }],
     leavesQuorum: true,
     hit: [],
     inject: async () => {

@@ -17,10 +17,14 @@ export const upgrade: NemesisKind = {
     async (cluster) => ({ nodes: await orderLeaderLast(cluster, random) }),
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);
+    const effects = [
+      { kind: 'restarted', nodes, by: 'term' },
+      { kind: 'reconfigured', nodes },
+    ] as const;
     return rollingRestart(
       cluster,
       nodes,
-      nodes.join(', then '),
+      { description: nodes.join(', then '), effects },
       async (node) => `running ${await cluster.upgrade(node)}`,
     );
   },

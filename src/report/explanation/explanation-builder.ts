@@ -10,11 +10,11 @@
 // it.
 
 import { truncateText } from '../../base/format.ts';
-import { faultKindOf } from '../../checker/health/actions.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
 import type { NodeCrashValue, NodeRole } from '../../history/event-values.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import { indicesOf, type Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';
@@ -30,8 +30,6 @@ import { maxValueLength, requestStep, responseStep } from './operations.ts';
 const messagesBeforeCrash = 3;
 /** A message counts as the trigger of a violation if it arrived less than this long before. */
 const triggerWindowNs = 1e6;
-/** The diagram draws the start of these faults as a crash, and their end as a restart. */
-export const stoppingFaults = ['kill', 'power', 'delete-pod'];
 
 /**
  * Builds an anomaly's explanation one step at a time. Callers pass in all history events and node
@@ -84,7 +82,7 @@ export class ExplanationBuilder {
     if (effective) {
       this.#activeFaults.set(index, fault);
     }
-    const kind = stoppingFaults.includes(faultKindOf(fault)) ? 'crash' : 'event';
+    const kind = nodesWith(fault, 'down').length > 0 ? 'crash' : 'event';
     const text = `Fault ${faultId(index)} begins: ${nemesis} ${description}`;
     this.#addStep({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
   }
@@ -92,12 +90,12 @@ export class ExplanationBuilder {
   addFaultEnd(fault: FaultRecord, index: number, timeNs: number): void {
     const { nemesis, description, hit = [] } = fault;
     this.#activeFaults.delete(index);
-    if (faultKindOf(fault) === 'power') {
+    if (fault.effects?.some((effect) => effect.kind === 'down' && effect.by === 'power')) {
       for (const node of hit) {
         this.#traceExplainer?.addPowerLoss?.(node);
       }
     }
-    const kind = stoppingFaults.includes(faultKindOf(fault)) ? 'start' : 'event';
+    const kind = nodesWith(fault, 'down').length > 0 ? 'start' : 'event';
     const text = `Healing of fault ${faultId(index)} begins: ${nemesis} ${description}`;
     this.#addStep({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
   }

@@ -1,7 +1,7 @@
 // A liveness failure has no single wrong step, but a period in which nothing moves. This file finds
 // that period, and stall-step.ts says why.
 
-import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/healthy-windows.ts';
+import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';

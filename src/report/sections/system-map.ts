@@ -7,6 +7,7 @@ import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import type { Link } from '../../cluster/cluster.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
+import { hasOnly } from '../../history/fault-events.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import { faultReach } from '../timeline/fault-reach.ts';
@@ -52,7 +53,7 @@ export function systemMap({ test, operations }: RunData, timeline: Timeline): Co
     return null;
   }
   const { boxes, width, height } = layOut(test.options, connections);
-  const linkFaults = faultsByLink(timeline.bands, operations);
+  const linkFaults = faultsByLink(timeline.bands);
 
   const outsideNote = connections.some(({ isOutside }) => isOutside) ? ', and cannot reach the dashed ones' : '';
   const caption = `which nodes connect to which; faults affected the coloured connections${outsideNote}`;
@@ -115,13 +116,10 @@ function describeConnections(connections: readonly NodeConnection[]): string {
  * Maps each link to the faults that affected it, ignoring faults that did not take effect. A key is
  * either `FROM TO` for one link, or a single node name for all of that node's links.
  */
-function faultsByLink(
-  bands: readonly FaultSpan[],
-  operations: RunData['operations'],
-): ReadonlyMap<string, readonly FaultSpan[]> {
+function faultsByLink(bands: readonly FaultSpan[]): ReadonlyMap<string, readonly FaultSpan[]> {
   const linkFaults = new Map<string, FaultSpan[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {
-    const { cut, degraded } = faultReach(band.fault, operations);
+    const { cut, degraded } = faultReach(band.fault);
     for (const link of [...cut.map(({ from, to }) => `${from} ${to}`), ...degraded]) {
       addToList(linkFaults, link, band);
     }
@@ -175,8 +173,9 @@ function pathBetween(fromBox: Box, toBox: Box, shift: number): string {
  * Draws a box, with a small square for each kind of fault that hit the node rather than its links.
  */
 function drawBox({ name, x, y, width, isOutside }: Box, bands: readonly FaultSpan[]): Html {
-  const faults = bands.filter(({ fault: { nemesis, effective, hit = [] } }) => {
-    return effective && nemesis !== 'partition' && nemesis !== 'network' && hit.includes(name);
+  const faults = bands.filter(({ fault }) => {
+    const isOnLinks = hasOnly(fault, ({ kind }) => kind === 'cut' || kind === 'degraded');
+    return fault.effective && !isOnLinks && fault.hit?.includes(name);
   });
   const faultsByColour = new Map(faults.map(({ colour, fault }) => [colour, fault]));
   const squares = [...faultsByColour].map(([colour, { nemesis }], index) => {

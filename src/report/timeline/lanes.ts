@@ -42,7 +42,7 @@ export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
   const maxCommit = [...input.traces.values()]
     .flatMap(({ commits }) => commits)
     .reduce((max, { commitIndex }) => Math.max(max, commitIndex), 0);
-  const affected = timeline.bands.map(({ fault }) => affectedNodes(fault, input.operations));
+  const affected = timeline.bands.map(({ fault }) => affectedNodes(fault));
   const lanes = machinesOf(options).map((node) => {
     const own = { ...timeline, bands: timeline.bands.filter((_, index) => affected[index]!.has(node)) };
     return hasRoles(input) && options.nodes.includes(node) ? lane(node, input, own, maxCommit) : faultLane(node, own);

@@ -1,8 +1,7 @@
 import type { Episode } from '../../checker/episodes.ts';
-import { faultKindOf } from '../../checker/health/actions.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
-import { stoppingFaults } from '../explanation/explanation-builder.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import type { ReportInput } from '../input.ts';
 import type { NetworkData } from '../page-data.ts';
 import { faultReach } from './fault-reach.ts';
@@ -22,8 +21,8 @@ export function networkData(input: ReportInput, { bands, endNs }: Timeline, epis
       ...period(startNs, toNs),
     })),
     faults: bands.map(({ fault, fromNs, toNs }) => {
-      const { cut, degraded } = faultReach(fault, input.operations);
-      const stopped = [...stoppingFaults, 'pause'].includes(faultKindOf(fault)) ? (fault.hit ?? []) : [];
+      const { cut, degraded } = faultReach(fault);
+      const stopped = nodesWith(fault, 'down', 'paused');
       return { ...period(fromNs, toNs), cut: cut.map(({ from, to }) => `${from} ${to}`), degraded, stopped };
     }),
   };

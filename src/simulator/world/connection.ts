@@ -351,8 +351,12 @@ export class Pipe {
    * no random numbers.
    */
   probe(): 'acknowledged' | 'reset' | 'lost' {
-    const isCut = this.#link.cutCount > 0 || this.#reverseLink.cutCount > 0;
-    if (isCut || !this.wire.isPowered(this.to)) {
+    const cutLink = [this.#link, this.#reverseLink].find(({ cutCount }) => cutCount > 0);
+    if (cutLink !== undefined) {
+      cutLink.traffic.dropped += 1;
+      return 'lost';
+    }
+    if (!this.wire.isPowered(this.to)) {
       return 'lost';
     }
     return this.receiver?.state === 'closed' ? 'reset' : 'acknowledged';

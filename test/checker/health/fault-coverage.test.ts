@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest';
 import { coverageWarnings } from '../../../src/checker/health/fault-coverage.ts';
 import type { FaultRecord } from '../../../src/checker/verdict.ts';
+import type { Link } from '../../../src/cluster/cluster.ts';
 import type { Operation } from '../../../src/history/operation.ts';
-import { describePartition } from '../../../src/nemesis/faults/partition-shapes.ts';
+import { cutLinks } from '../../../src/nemesis/faults/partition-shapes.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 
@@ -78,9 +79,8 @@ it('names the links that no fault can cut, once for all nodes', () => {
 it('counts every node that lost a link in a ring or a bridge as cut off', () => {
   const five = ['n1', 'n2', 'n3', 'n4', 'n5'];
   const base = { nemesis: 'partition', hub: 'n1', startTime: 0, effective: true, evidence: [], operations: [] };
-  const warnings = (description: string) => coverageWarnings(['partition'], five, [{ ...base, description }], []);
-  expect(warnings(describePartition('ring', [five]))).toEqual([]);
-  expect(warnings(describePartition('bridge', [['n2'], ['n1', 'n3'], ['n4', 'n5']]))).toEqual([
-    'n1 and n3 were never cut off',
-  ]);
+  const warnings = (links: readonly Link[]) =>
+    coverageWarnings(['partition'], five, [{ ...base, description: '', effects: [{ kind: 'cut', links }] }], []);
+  expect(warnings(cutLinks('ring', [five]))).toEqual([]);
+  expect(warnings(cutLinks('bridge', [['n2'], ['n1', 'n3'], ['n4', 'n5']]))).toEqual(['n1 and n3 were never cut off']);
 });

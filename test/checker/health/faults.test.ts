@@ -8,6 +8,7 @@ test('reads a fault with its times, and the evidence from its start and its end'
   expect(extractFaults(script.history)).toEqual([
     {
       nemesis: 'partition',
+      effects: [],
       description: 'of partition-1',
       startTime: 1e9,
       injectedTime: 1e9,

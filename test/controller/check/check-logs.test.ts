@@ -4,8 +4,8 @@ import { RunCounters } from '../../../src/controller/run-counters.ts';
 
 it('ignores a crash that is a reaction to an injected disk fault', () => {
   const tally = new RunCounters();
-  for (const [node, fault] of Object.entries({ n1: 'eio', n2: 'slow' })) {
-    const value = { fault: `disk-${node}`, hit: [node], target: { fault } };
+  for (const [node, kind] of Object.entries({ n1: 'faulty-disk', n2: 'slow-disk' })) {
+    const value = { fault: `disk-${node}`, effects: [{ kind, nodes: [node] }] };
     tally.count({ process: 'nemesis', type: 'invoke', f: 'start-disk', value });
   }
   const lines = ['PANIC:  could not write to log file: Input/output error', 'WARNING: DATA RACE'];

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { idleConnectionNote } from '../../../src/base/ports/network.ts';
 import type { ServerErrors } from '../../../src/checker/health/failed-requests.ts';
 import { MachineLoad } from '../../../src/checker/health/machine.ts';
 import { checkService } from '../../../src/controller/check/check-service.ts';
 import { delayToleranceOf } from '../../../src/controller/monitors/load-monitor.ts';
+import type { FaultEffect } from '../../../src/history/fault-events.ts';
 import type { NewOperation, OperationError } from '../../../src/history/operation.ts';
 import { specOf } from '../../support/spec.ts';
 
@@ -26,11 +26,25 @@ function event(f: string, atS: number, value: unknown, forS = 0): Call {
   ];
 }
 
-function fault(name: string, fromS: number, untilS: number, target: object = { nodes: ['db'] }): Call {
-  return [...event(`start-${name}`, fromS, { fault: name, target }), ...event(`stop-${name}`, untilS, { fault: name })];
+/** Every nemesis has the same name here, because only its effects count. */
+function fault(effect: FaultEffect, fromS: number, untilS: number, evidence: object = {}): Call {
+  const name = `fault-${processCount++}`;
+  return [
+    ...event('start-any', fromS, { fault: name, effects: [effect] }),
+    ...event('stop-any', untilS, { fault: name, ...evidence }),
+  ];
 }
 
-const status = (code: number, body = 'oops') => ({ code: 'client-error', message: `GET /: status ${code}, "${body}"` });
+const down = (...nodes: string[]): FaultEffect => ({ kind: 'down', nodes, by: 'kill' });
+const paused: FaultEffect = { kind: 'paused', nodes: ['db'] };
+const damage = (node: string) =>
+  fault({ kind: 'faulty-disk', nodes: [node] }, 2, 3, { effects: [{ kind: 'damaged', nodes: [node] }] });
+
+const status = (code: number, body = 'oops') => ({
+  code: 'client-error',
+  message: `GET /: status ${code}, "${body}"`,
+  status: code,
+});
 const timeout = { code: 'timeout', message: 'n1 did not respond within 2000 ms' };
 const reset = { code: 'connection-lost', message: 'socket hang up' };
 const errorsFrom = (atS: number, length: number) => Array.from({ length }, (_, n) => request(atS + n, status(500)));
@@ -52,9 +66,9 @@ function check(calls: readonly Call[], fields: object = {}, serverErrors?: Serve
   return { ...checks, kinds: [...new Set(anomalies.map(({ kind }) => kind))] };
 }
 
-const lateWrites = fault('late-writes', 0, 10);
-const cacheDown = fault('kill', 2, 20, { nodes: ['cache'] });
-const cacheCutOff = fault('partition', 2, 20, { groups: [['cache'], ['n1', 'db']] });
+const lateWrites = fault({ kind: 'delaying', nodes: ['db'] }, 0, 10);
+const cacheDown = fault(down('cache'), 2, 20);
+const cacheCutOff = fault({ kind: 'cut', links: [{ from: 'n1', to: 'cache' }] }, 2, 20);
 const load = { timersLateMs: { n1: 1500 }, processorWaitMs: {}, diskWriteMs: {}, pressurePercent: null };
 const busy = event('machine-load', 5, load, 1);
 
@@ -63,9 +77,10 @@ describe('an error of a service', () => {
     ['a 500', 'error', [request(5, status(500))]],
     ['a reset', 'error', [request(5, reset)]],
     ['a timeout among quick responses', 'timeout', [request(5, timeout, 2)]],
-    ['before the fault', 'error', [request(5, status(503)), fault('kill', 6, 7)]],
-    ['long after the fault', 'error', [fault('kill', 2, 3), ...errorsFrom(40, 11)]],
-    ['a few that never let up', 'error', [fault('kill', 2, 3), ...errorsFrom(25, 15)]],
+    ['before the fault', 'error', [request(5, status(503)), fault(down('db'), 6, 7)]],
+    ['long after the fault', 'error', [fault(down('db'), 2, 3), ...errorsFrom(40, 1)]],
+    ['long after a slow disk', 'error', [fault({ kind: 'slow-disk', nodes: ['n1'] }, 2, 3), ...errorsFrom(40, 1)]],
+    ['during a fault that touched nothing', 'error', [fault(paused, 2, 9, { unnoticed: true }), ...errorsFrom(5, 1)]],
     ['while the cache is down', 'error', [cacheDown, request(9, status(500))]],
     ['while the cache is cut off', 'timeout', [cacheCutOff, request(9, timeout, 2)]],
     ['a quick 500 on a busy machine', 'error', [busy, request(5, status(500))]],
@@ -76,17 +91,18 @@ describe('an error of a service', () => {
     ['at the start', [request(0.5, status(503))]],
     ['in a route that may still be connecting', [request(5, status(500, 'TypeError: fetch failed'), 0.01, 'read')]],
     ['on a node that never recovers', [request(201, status(503))]],
-    ['in flight when the fault begins', [request(5, timeout, 2), fault('pause', 6, 7)]],
-    ['backing off after a long outage', [fault('kill', 2, 42), ...errorsFrom(120, 20)]],
-    ['stale connections', [fault('power', 2, 3), ...errorsFrom(40, 10)]],
+    ['in flight when the fault begins', [request(5, timeout, 2), fault(paused, 6, 7)]],
+    ['backing off after a long outage', [fault(down('db'), 2, 42), ...errorsFrom(120, 20)]],
+    ['long after damage to the database', [damage('db'), ...errorsFrom(90, 1)]],
+    ['a refusal after a retry', [request(5, { ...status(503), refused: true })]],
     ['just before a crash', [request(5, reset), event('node-crash', 6, { node: 'n1', exitCode: 1, output: '' })]],
-    ['a keep-alive race', [request(5, { ...reset, message: idleConnectionNote })]],
+    ['a keep-alive race', [request(5, { ...reset, idleConnection: true })]],
     ['timeouts under late writes', [lateWrites, request(5, timeout, 2), request(5, status(504))]],
     ['a hidden timeout, and its breaker', [lateWrites, request(5, status(500), 0.25), request(6, status(500))]],
     ['a timeout on a busy machine', [busy, request(5, timeout, 2)]],
     ['a wait for a lock', [request(2, undefined, 0.01, 'acquire'), request(5, timeout, 2, 'acquire')]],
     ['as the cache leaves', [cacheDown, request(4, status(500))]],
-    ['while the database is down too', [fault('kill', 2, 20, { nodes: ['cache', 'db'] }), request(9, status(500))]],
+    ['while the database is down too', [fault(down('cache', 'db'), 2, 20), request(9, status(500))]],
   ])('is explained: %s', (_, calls) => expect(check(calls).kinds).toEqual([]));
 
   it.each([
@@ -99,6 +115,24 @@ describe('an error of a service', () => {
     expect(check([lateWrites, request(5, status(500), forS)], {}, new Map([['n1', [response]]])).kinds).toEqual(kinds);
   });
 
+  it('is not excused by damage to a node that shares nothing with its own', () => {
+    const withDamage = (node: string) =>
+      check([damage(node), ...errorsFrom(90, 1), event('connections', 201, [])], {
+        dependencies: {},
+      });
+    expect([withDamage('n1').kinds, withDamage('n2').kinds]).toEqual([[], ['unexplained-error']]);
+  });
+
+  it('is counted by its excuse, and leaves the check untested', () => {
+    const resultOf = (calls: readonly Call[]) => check(calls).checkers['errors']!([]);
+    expect(resultOf([request(0.5, reset), fault(paused, 2, 3), ...errorsFrom(4, 3)])).toMatchObject({
+      valid: true,
+      untested: true,
+      stats: { errors: 4, excused: { 'F1 (any)': 3, 'the start of n1': 1 } },
+    });
+    expect(resultOf([fault(paused, 2, 3)]).untested).toBeUndefined();
+  });
+
   it('is a warning if it is a timeout under overload', () => {
     const { kinds, warnings } = check([request(4, undefined, 1), request(5, timeout, 2)]);
     expect([kinds.length, warnings.length]).toEqual([0, 1]);
@@ -109,7 +143,7 @@ describe('an error of a service', () => {
     const { kinds, errors } = check(errorsFrom(5, 1), { expectedErrors: [/conflict/] }, new Map([['n1', [logged]]]));
     expect(kinds).toEqual([]);
     expect(errors).toEqual([
-      { message: expect.stringMatching(/status 500.*conflict #$/), source: 'db.js:3', count: 1 },
+      { message: expect.stringMatching(/status 500.*conflict #$/), status: 500, source: 'db.js:3', count: 1 },
     ]);
   });
 
@@ -127,12 +161,12 @@ describe('an error of a service', () => {
 describe('a request that is lost in a graceful shutdown', () => {
   const value = { node: 'n1', durationNs: 1e9, closedServer: true, wasKilled: false, handles: [] };
   const calls = (unansweredNs: readonly number[]) => [
-    fault('restart', 5, 7, { nodes: ['n1'], signal: 'term' }),
+    fault({ kind: 'restarted', nodes: ['n1'], by: 'term' }, 5, 7),
     request(4.5, reset, 1),
     event('shutdown', 6, { ...value, unansweredNs }),
   ];
 
   it('is an anomaly if it was accepted', () => expect(check(calls([-0.4e9])).kinds).toEqual(['dropped-request']));
   it('is none if it was on its way', () => expect(check(calls([])).kinds).toEqual([]));
-  it('is none after another fault', () => expect(check([fault('pause', 2, 3), ...calls([-0.4e9])]).kinds).toEqual([]));
+  it('is none after another fault', () => expect(check([fault(paused, 2, 3), ...calls([-0.4e9])]).kinds).toEqual([]));
 });

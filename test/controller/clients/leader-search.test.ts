@@ -32,7 +32,10 @@ function cluster(...behaviours: Behaviour[]) {
         if (behaviour !== 'posts') {
           throw behaviour;
         }
-        requests.push({ method: 'POST', outcome: 'succeeded' }, { method: 'POST', outcome: 'rejected' });
+        requests.push(
+          { method: 'POST', path: '/', outcome: 'succeeded' },
+          { method: 'POST', path: '/', outcome: 'rejected' },
+        );
         throw new NotLeader();
       };
       return typedClient(set, { clock, node, timeoutMs: 200, requests, open: () => ({ add }) });

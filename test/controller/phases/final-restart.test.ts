@@ -87,6 +87,6 @@ describe('what a run did not try', () => {
       observe(node, last === undefined ? null : { lastIndex: Number(last), snapshotIndex: Number(snapshot) });
     }
     const others = ['final restart'];
-    expect(notTried(history, 'none').map((line) => line.split(':')[0])).toEqual([...expected, ...others]);
+    expect(notTried(history, 'none').map(({ line }) => line.split(':')[0])).toEqual([...expected, ...others]);
   });
 });

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
-import { healthyWindows } from '../../../src/checker/health/healthy-windows.ts';
+import { healthyWindows } from '../../../src/checker/health/timeline.ts';
 import type { Results } from '../../../src/checker/verdict.ts';
 import { ActionPoints } from '../../../src/nemesis/actions/action-points.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';

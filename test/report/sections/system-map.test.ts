@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { extractFaults } from '../../../src/checker/health/faults.ts';
 import type { Operation } from '../../../src/history/operation.ts';
+import { cutLinks } from '../../../src/nemesis/faults/partition-shapes.ts';
 import { Html } from '../../../src/report/html.ts';
 import type { RunData } from '../../../src/report/input.ts';
 import { systemMap } from '../../../src/report/sections/system-map.ts';
@@ -12,9 +13,9 @@ const connection = (from: string, to: string, isOutside = false) => ({ from, to,
 function mapOf(value: readonly unknown[]): string {
   const partition = { fault: 'p', description: 'n1 | n2 n3 db', leavesQuorum: true, hit: ['n1'] };
   const kill = { fault: 'k', description: 'n2', leavesQuorum: true, hit: ['n2'], target: { nodes: ['n2'] } };
-  const target = { shape: 'halves', groups: [['n1'], ['n2', 'n3', 'db']] };
+  const effects = [{ kind: 'cut', links: cutLinks('halves', [['n1'], ['n2', 'n3', 'db']]) }];
   const recorded: readonly Pick<Operation, 'type' | 'f' | 'value'>[] = [
-    { type: 'invoke', f: 'start-partition', value: { ...partition, target } },
+    { type: 'invoke', f: 'start-partition', value: { ...partition, effects } },
     { type: 'info', f: 'start-partition', value: { fault: 'p', evidence: [], effective: true } },
     { type: 'invoke', f: 'start-kill', value: kill },
     { type: 'info', f: 'start-kill', value: { fault: 'k', evidence: [], effective: true } },

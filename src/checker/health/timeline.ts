@@ -1,0 +1,272 @@
+// Says when service was due, from the recorded effects of faults. A fault that provably touched
+// nothing is left out, so adding one excuses nothing.
+//
+// Every request is due, unless a *disruption* excuses it. Some progress is due in every *healthy
+// window*: a run is cut at every change of its faults, and a piece counts if its faults together
+// leave a healthy majority. With three nodes:
+//
+//   kill n1        [---------------]
+//   pause n2               [---------------]
+//   healthy    yes |  yes  |  no   |  yes  | yes
+
+import { eventsOf, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
+import { type FaultEffect, hasOnly, nodesWith } from '../../history/fault-events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { FaultRecord } from '../verdict.ts';
+import { extractFaults } from './faults.ts';
+
+export interface Period {
+  readonly beginNs: number;
+  readonly endNs: number;
+}
+
+export function overlap(a: Period, b: Period): boolean {
+  return a.beginNs <= b.endNs && b.beginNs <= a.endNs;
+}
+
+/** The faults that can excuse something, each with its number in all outputs. */
+export function noticedFaults(history: readonly Operation[]): (FaultRecord & { readonly number: number })[] {
+  return extractFaults(history).flatMap((fault, index) => (fault.unnoticed ? [] : { ...fault, number: index + 1 }));
+}
+
+/**
+ * An interval during which the set of active faults did not change and a majority of nodes were
+ * healthy.
+ */
+export interface HealthyWindow extends Period {
+  readonly faults: readonly FaultRecord[];
+  /** The nodes affected by the active faults. All other nodes are healthy. */
+  readonly hit: ReadonlySet<string>;
+}
+
+/**
+ * Returns all healthy windows that last at least `minDurationNs`, from the first client operation
+ * until all faults are healed. Periods in which a fault is being injected or healed are excluded,
+ * because the fault's effect is uncertain during them. A restarted node is down until it responds,
+ * for up to `startNs`.
+ */
+export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
+  const faults = noticedFaults(history)
+    .filter((fault, _, all) => mayExcuse(fault, all))
+    .flatMap((fault) => withStartup(fault, history, startNs));
+  const { beginNs, endNs } = timeUnderLoad(history);
+  const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
+    [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
+  );
+  const changesUnderLoad = changes.filter((time) => time > beginNs && time < endNs);
+  const boundaries = [beginNs, ...changesUnderLoad, endNs].sort((a, b) => a - b);
+
+  return boundaries.slice(1).flatMap((toNs, index): HealthyWindow[] => {
+    const fromNs = boundaries[index]!;
+    if (toNs - fromNs < minDurationNs) {
+      return [];
+    }
+
+    // A phase that a fault never reached counts as beginning at the end of the load.
+    const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
+    const isSettled = active.every(
+      ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
+    );
+    if (!isSettled || !preserveQuorum(active)) {
+      return [];
+    }
+    return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
+  });
+}
+
+const slowActionNs = 1e9;
+
+/**
+ * Frequent actions would cut every window short. So one without a fault counts only if it took a
+ * long time, in which it may have rightly blocked its node, and no fault of that node explains it.
+ */
+function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord, all: readonly FaultRecord[]): boolean {
+  if (action === undefined || action.fault !== undefined) {
+    return true;
+  }
+  const delayedIt = (other: FaultRecord) =>
+    other.hit?.includes(action.node) && other.startTime < injectedTime && (other.endTime ?? Infinity) > startTime;
+  return injectedTime - startTime >= slowActionNs && !all.some(delayedIt);
+}
+
+/**
+ * A fault is healed once its processes run again, but they need time to start.
+ * Returns the fault, followed by one more for each node that it left starting. Those last until the
+ * node responds, but at most `startNs`.
+ */
+function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord[] {
+  const { leavesQuorum, hit = [], stopTime = 0, endTime } = fault;
+  if (startNs === 0 || endTime === undefined) {
+    return [fault];
+  }
+  const firstTime = (afterNs: number, matches: (operation: Operation) => boolean): number => {
+    const first = history.find((operation) => (operation.time ?? 0) > afterNs && matches(operation));
+    return Math.min(endTime + startNs, first?.time ?? Number.POSITIVE_INFINITY);
+  };
+  const servedNs = firstTime(endTime, isSuccess);
+
+  // Other faults, such as those of disks or of the user, may restart nodes too.
+  const killsNodes = nodesWith(fault, 'down').length > 0;
+  const starting = hit.filter((node) => killsNodes || isSilentAt(history, node, endTime));
+  const startups = starting.flatMap((node): FaultRecord[] => {
+    // Clients never contact a dependency, so any node's success has to stand for its response.
+    const isContacted = history.some((operation) => operation.node === node);
+    const upNs = isContacted ? firstTime(stopTime, (operation) => isResponseOf(node, operation)) : servedNs;
+    const times = { startTime: endTime, injectedTime: endTime, stopTime: upNs, endTime: upNs };
+    const startup = { ...fault, ...times, description: `${node} is starting`, hit: [node], leavesQuorum: true };
+    return upNs > endTime ? [startup] : [];
+  });
+
+  // A cluster that has lost its majority also needs time to form again.
+  return [killsNodes && !leavesQuorum ? { ...fault, endTime: servedNs } : fault, ...startups];
+}
+
+function isSuccess({ type, process }: Operation): boolean {
+  return type === 'ok' && process !== 'nemesis';
+}
+
+function isResponseOf(node: string, operation: Operation): boolean {
+  if (isEventEnd(operation, 'node-role')) {
+    return operation.value.node === node && operation.value.role !== 'silent';
+  }
+  return isSuccess(operation) && operation.node === node;
+}
+
+function isSilentAt(history: readonly Operation[], node: string, timeNs: number): boolean {
+  const last = eventsOf(history, 'node-role').findLast(({ time = 0, value }) => value.node === node && time <= timeNs);
+  return last?.value.role === 'silent';
+}
+
+/** The part of a run in which the history shows which nodes are healthy, and progress is due. */
+export function timeUnderLoad(history: readonly Operation[]): Period {
+  // A system may take arbitrarily long to start, so the time before its first responses is exempt.
+  const first = history.some((operation) => isEvent(operation, 'first-operations'))
+    ? (lastEvent(history, 'first-operations') ?? history.at(-1))
+    : history.find(({ process }) => process !== 'nemesis');
+
+  // After an unexpected crash it is unknown which nodes are healthy, unless the node crashed during
+  // startup and was restarted.
+  const isEndOfLoad = (operation: Operation): boolean => {
+    if (isEventEnd(operation, 'node-crash')) {
+      return operation.value.restart === undefined || operation.index >= (first?.index ?? 0);
+    }
+    return isEvent(operation, 'recovery');
+  };
+  const last = history.find(isEndOfLoad) ?? history.at(-1);
+
+  return { beginNs: first?.time ?? 0, endNs: last?.time ?? 0 };
+}
+
+/**
+ * Whether a majority of nodes can make progress while all of these faults are active. Faults that
+ * each leave a quorum may not leave one in combination. Together they may affect too many nodes. Or
+ * a partition may leave a single node (the hub) connecting the others, and another fault may hit
+ * that node.
+ */
+export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
+  const hit = affectedNodes(faults);
+  const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
+  const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
+  if (!faults.every((fault) => fault.leavesQuorum)) {
+    return false;
+  }
+  if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) {
+    return false;
+  }
+
+  // In a partial partition, one node (the hub) may be the only link between two sides. Combined
+  // with another fault, this can block elections even though a majority is connected. For example,
+  // a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach
+  // a majority, but the nodes that have those entries will not vote for it.
+  const faultsOnNodes = faults.filter((fault) => (fault.hit ?? []).length > 0);
+  if (hubs.size > 0 && faultsOnNodes.length > 1) {
+    return false;
+  }
+  // A count of 0 means that no fault recorded the size of the cluster.
+  return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
+}
+
+export function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
+  return new Set(faults.flatMap((fault) => fault.hit ?? []));
+}
+
+/** A fault or a crash. Its end is infinite if it was never healed. */
+export interface Disruption extends Period {
+  /**
+   * - `delay`: late writes, which break nothing.
+   * - `optional-outage`: only optional dependencies are down, paused or cut off.
+   * - `sigterm`: only nodes that serve clients are asked to stop, and they keep their addresses.
+   * - `fault`: anything else.
+   */
+  readonly kind: 'delay' | 'optional-outage' | 'sigterm' | 'fault';
+  /** Such as `F2 (kill)`. */
+  readonly name: string;
+  readonly description: string;
+  /** Whether a request to a node may fail because of it. */
+  excuses(request: Period & { readonly node: string }): boolean;
+}
+
+interface Service {
+  /** The nodes that serve clients. */
+  readonly nodes: readonly string[];
+  readonly dependencies: readonly string[];
+  readonly optionalDependencies: readonly string[];
+  readonly recoveryNs: number;
+  /** How long it may take to notice that an optional dependency has left or returned. */
+  readonly fallbackNs: number;
+}
+
+/** A process fails requests while it goes down, and Docker reports its exit later still. */
+const crashNoticeNs = 10e9;
+
+export function disruptionsOf(history: readonly Operation[], service: Service): Disruption[] {
+  const { dependencies, recoveryNs, fallbackNs } = service;
+  const mayShareState = dependencies.length > 0 || lastEvent(history, 'connections')?.value.length !== 0;
+
+  const faults = noticedFaults(history).map((fault): Disruption => {
+    const { nemesis, number, startTime: beginNs, injectedTime = Infinity, endTime: endNs = Infinity } = fault;
+    const kind = kindOf(fault, service);
+    const transitions = [
+      { beginNs, endNs: injectedTime + fallbackNs },
+      { beginNs: endNs, endNs: endNs + fallbackNs },
+    ];
+    const periods = kind === 'optional-outage' ? transitions : [withBackoff({ beginNs, endNs }, recoveryNs)];
+    const damaged = nodesWith(fault, 'damaged', 'skewed');
+    const excuses: Disruption['excuses'] = (request) =>
+      periods.some((period) => overlap(period, request)) ||
+      (beginNs <= request.endNs && damaged.some((node) => mayShareState || node === request.node));
+    const description = `${nemesis} ${fault.description}`;
+    return { kind, name: `F${number} (${nemesis})`, description, beginNs, endNs, excuses };
+  });
+
+  const crashes = eventsOf(history, 'node-crash').map(({ time = 0, value: { node, restart } }): Disruption => {
+    const period = { beginNs: time - crashNoticeNs, endNs: restart === undefined ? Infinity : time };
+    const name = `the crash of ${node}`;
+    const excuses = (request: Period) => overlap(withBackoff(period, recoveryNs), request);
+    return { kind: 'fault', name, description: name, ...period, excuses };
+  });
+  return [...faults, ...crashes];
+}
+
+function kindOf(fault: FaultRecord, { nodes, optionalDependencies }: Service): Disruption['kind'] {
+  const isOptional = (node: string): boolean => optionalDependencies.includes(node);
+  const isOptionalOutage = (effect: FaultEffect): boolean =>
+    effect.kind === 'cut'
+      ? effect.links.every(({ from, to }) => isOptional(from) || isOptional(to))
+      : (effect.kind === 'down' || effect.kind === 'paused') && effect.nodes.every(isOptional);
+  const isSigterm = (effect: FaultEffect): boolean =>
+    'by' in effect && effect.by === 'term' && effect.nodes.every((node) => nodes.includes(node));
+
+  if (hasOnly(fault, ({ kind }) => kind === 'delaying')) {
+    return 'delay';
+  }
+  if (hasOnly(fault, isOptionalOutage)) {
+    return 'optional-outage';
+  }
+  return hasOnly(fault, isSigterm) ? 'sigterm' : 'fault';
+}
+
+/** A client that triples its delay after each attempt may sleep twice as long as the fault. */
+export function withBackoff({ beginNs, endNs }: Period, extraNs = 0): Period {
+  return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
+}

@@ -1,0 +1,29 @@
+import { effectsOf, faultEventOf, nodesWith } from '../../history/fault-events.ts';
+import type { NewOperation } from '../../history/operation.ts';
+
+/** Tracks the nodes whose data a fault may have damaged. */
+export class DamageMonitor {
+  readonly #damaged = new Set<string>();
+  /** The nodes with a faulty disk, by fault. Only its healing reports whether it did damage. */
+  readonly #atRisk = new Map<string, readonly string[]>();
+
+  get nodes(): ReadonlySet<string> {
+    return new Set([...this.#damaged, ...[...this.#atRisk.values()].flat()]);
+  }
+
+  observe(operation: NewOperation): void {
+    const event = faultEventOf(operation);
+    if (event === null) {
+      return;
+    }
+    const effects = effectsOf(operation);
+    for (const node of nodesWith({ effects }, 'damaged')) {
+      this.#damaged.add(node);
+    }
+    if (event.phase === 'injecting') {
+      this.#atRisk.set(event.fault, nodesWith({ effects }, 'faulty-disk'));
+    } else if (event.phase === 'healed') {
+      this.#atRisk.delete(event.fault);
+    }
+  }
+}

@@ -1,0 +1,95 @@
+// How a history records faults. A nemesis named `X` makes two calls for each: `start-X` injects it,
+// and `stop-X` heals it. All four operations have the fault's name in the field `fault`.
+//
+// The first declares the fault's effects, and the two completions may add those that were observed.
+// Checks and reports go by these effects. The names of nemeses and all sentences are for people.
+
+import * as v from 'valibot';
+import { recordOf } from '../base/value-checks.ts';
+import type { ValueOf } from './event-values.ts';
+import type { NewOperation } from './operation.ts';
+
+const nodes = v.array(v.string());
+const onNodes = <const Kind extends string>(kind: Kind) => v.object({ kind: v.literal(kind), nodes });
+
+const faultEffect = v.variant('kind', [
+  /** The links drop all packets. `shape` is that of a partition, such as `bridge`. */
+  v.object({
+    kind: v.literal('cut'),
+    links: v.array(v.object({ from: v.string(), to: v.string() })),
+    shape: v.optional(v.string()),
+  }),
+  /** The processes are stopped: until the fault is healed, or only for a restart. */
+  v.object({ kind: v.picklist(['down', 'restarted']), nodes, by: v.picklist(['kill', 'term', 'power']) }),
+  onNodes('paused'),
+  /** All links of the nodes are slow or lossy, or break connections. */
+  onNodes('degraded'),
+  onNodes('slow-disk'),
+  /** The disks may fail calls or corrupt files. A node that uses one is also `damaged`. */
+  onNodes('faulty-disk'),
+  /** Data may be corrupt, or may not have been written. That outlasts healing. */
+  onNodes('damaged'),
+  /** The clocks are wrong. An expiry time that they have stored outlasts healing. */
+  onNodes('skewed'),
+  /** The databases delay writes, which breaks nothing. */
+  onNodes('delaying'),
+  /** The stubs respond with errors. */
+  onNodes('failing'),
+  /** The nodes get another role, address or version. */
+  onNodes('reconfigured'),
+  /** The user's code acts on the nodes, and may do anything. */
+  onNodes('custom'),
+]);
+const faultEffects = v.array(faultEffect);
+
+/** One thing that a fault does to the cluster. */
+export type FaultEffect = ValueOf<typeof faultEffect>;
+
+interface FaultEvent {
+  readonly phase: 'injecting' | 'injected' | 'healing' | 'healed';
+  readonly nemesis: string;
+  /** The fault's name. Other tools may record only that of the nemesis. */
+  readonly fault: string;
+}
+
+/** Returns null unless the operation is one of the four of a fault. */
+export function faultEventOf({ process, type, f, value }: NewOperation): FaultEvent | null {
+  const match = process === 'nemesis' ? /^(start|stop)-(.*)/.exec(f) : null;
+  if (match === null) {
+    return null;
+  }
+  const [, call, nemesis = ''] = match;
+  const [invoked, completed] =
+    call === 'start' ? (['injecting', 'injected'] as const) : (['healing', 'healed'] as const);
+  const { fault } = recordOf(value);
+  return {
+    phase: type === 'invoke' ? invoked : completed,
+    nemesis,
+    fault: typeof fault === 'string' ? fault : nemesis,
+  };
+}
+
+/** The effects that one operation of a fault records. Other tools record none. */
+export function effectsOf(operation: NewOperation | null | undefined): readonly FaultEffect[] {
+  const { effects } = recordOf(operation?.value);
+  return effects !== undefined && v.is(faultEffects, effects) ? effects : [];
+}
+
+interface WithEffects {
+  readonly effects?: readonly FaultEffect[] | undefined;
+}
+
+/** The nodes that an effect touches. For a cut, those are both ends of each link. */
+export function nodesOf(effect: FaultEffect): readonly string[] {
+  return effect.kind === 'cut' ? effect.links.flatMap(({ from, to }) => [from, to]) : effect.nodes;
+}
+
+/** The nodes on which a fault has one of these effects. */
+export function nodesWith({ effects = [] }: WithEffects, ...kinds: readonly FaultEffect['kind'][]): string[] {
+  return [...new Set(effects.filter(({ kind }) => kinds.includes(kind)).flatMap(nodesOf))];
+}
+
+/** Whether a fault's effects are known, and all pass the test. */
+export function hasOnly({ effects = [] }: WithEffects, test: (effect: FaultEffect) => boolean): boolean {
+  return effects.length > 0 && effects.every(test);
+}
