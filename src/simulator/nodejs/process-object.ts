@@ -51,9 +51,11 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
     ppid: 1,
     uptime: () => clock.nowNs() / 1e9,
     hrtime: createHrtime(() => simProcess.readClockNs()),
-    memoryUsage: Object.assign(() => memoryUsage, { rss: () => memoryUsage.rss }),
+    memoryUsage: Object.assign(() => ({ ...memoryUsage }), { rss: () => memoryUsage.rss }),
+    availableMemory: () => 2e9,
+    constrainedMemory: () => 0,
     cpuUsage: () => ({ user: 0, system: 0 }),
-    resourceUsage: () => ({ userCPUTime: 0, systemCPUTime: 0, maxRSS: 50_000 }),
+    resourceUsage: () => ({ ...noResourceUsage, maxRSS: 50_000 }),
     stdin: Readable.from([]),
     stdout: createOutputStream(simProcess, 1),
     stderr: createOutputStream(simProcess, 2),
@@ -120,6 +122,7 @@ function forwardEmitterMethods(processObject: NodeJS.Process, emitter: EventEmit
   }
 }
 
+const noResourceUsage = Object.fromEntries(Object.keys(process.resourceUsage()).map((name) => [name, 0]));
 const memoryUsage = { rss: 50e6, heapTotal: 30e6, heapUsed: 20e6, external: 1e6, arrayBuffers: 1e5 };
 
 function createHrtime(nowNs: () => number) {

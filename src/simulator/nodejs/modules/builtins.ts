@@ -12,6 +12,7 @@ import type { SimProcess } from '../sim-process.ts';
 import { createChildProcessModule } from './child-process.ts';
 import { createDiagnosticsChannelModule } from './diagnostics-channel.ts';
 import { createDnsModule, type Lookup } from './dns.ts';
+import { eventLoopUtilization, monitorEventLoopDelay } from './event-loop-metrics.ts';
 import { createFsModule, homeDirectory } from './files.ts';
 import { createHttpModule } from './http.ts';
 import { createHttp2Module } from './http2.ts';
@@ -153,13 +154,12 @@ function toPath(pathOrUrl: string | URL): string {
   return String(pathOrUrl).startsWith('file:') ? fileURLToPath(pathOrUrl) : String(pathOrUrl);
 }
 
-/** Creates `node:perf_hooks`, whose histogram of event loop delays stays empty. */
-function createPerfHooksModule({ globals }: SimProcess): ModuleExports {
-  const switches = { enable: () => true, disable: () => true };
+function createPerfHooksModule({ globals, machine: { clock } }: SimProcess): ModuleExports {
   return overrideModule(perfHooks, {
     performance: globals?.performance,
     PerformanceObserver: globals?.PerformanceObserver,
-    monitorEventLoopDelay: () => Object.assign(perfHooks.createHistogram(), switches),
+    monitorEventLoopDelay: monitorEventLoopDelay.bind(null, clock),
+    ...('eventLoopUtilization' in perfHooks && { eventLoopUtilization: eventLoopUtilization.bind(null, clock) }),
   });
 }
 
@@ -193,23 +193,28 @@ function createV8Module(): ModuleExports {
   });
 }
 
-/** Creates `node:os` for a simulated program. It reports fixed CPU and memory values. */
+/** Creates `node:os` for a simulated program. It reports idle CPUs and fixed memory values. */
 function createOsModule({ name, addresses }: SimProcess, process: NodeJS.Process): ModuleExports {
   const address = addresses.localAddress;
   const network = { address, netmask: '255.255.0.0', family: 'IPv4', mac: '02:00:00:00:00:01', internal: false };
-  const cpu = { model: 'simulated', speed: 1000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } };
+  const uptime = () => 1e5 + process.uptime();
+  const cpu = () => ({
+    model: 'simulated',
+    speed: 1000,
+    times: { user: 0, nice: 0, sys: 0, idle: Math.floor(uptime() * 1000), irq: 0 },
+  });
   return overrideModule(os, {
     hostname: () => name,
     homedir: () => homeDirectory(process),
     tmpdir: () => process.env['TMPDIR'] ?? '/tmp',
     userInfo: () => ({ uid: 0, gid: 0, username: 'root', homedir: homeDirectory(process), shell: '/bin/sh' }),
     networkInterfaces: () => ({ eth0: [network] }),
-    cpus: () => [cpu, cpu],
+    cpus: () => [cpu(), cpu()],
     availableParallelism: () => 2,
     loadavg: () => [0, 0, 0],
     totalmem: () => 4e9,
     freemem: () => 2e9,
-    uptime: () => 1e5,
+    uptime,
     release: () => '6.1.0',
     version: () => '#1 SMP',
     getPriority: () => 0,

@@ -3,6 +3,7 @@
 
 import { performance } from 'node:perf_hooks';
 import type { SimProcess } from '../sim-process.ts';
+import { eventLoopUtilization } from './event-loop-metrics.ts';
 
 interface Entry {
   readonly name: string;
@@ -86,7 +87,7 @@ export function createPerformanceGlobals(simProcess: SimProcess): Record<string,
     markResourceTiming: () => undefined,
     clearResourceTimings: () => undefined,
     setResourceTimingBufferSize: () => undefined,
-    eventLoopUtilization: () => ({ idle: 0, active: 0, utilization: 0 }),
+    eventLoopUtilization: eventLoopUtilization.bind(null, clock),
     toJSON: () => ({ timeOrigin }),
   };
   return {

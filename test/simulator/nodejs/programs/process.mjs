@@ -1,6 +1,8 @@
 // Each of these programs runs in a separate process, because some exit.
 import { writeSync } from 'node:fs';
 import net from 'node:net';
+import os from 'node:os';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { say } from './say.mjs';
 
@@ -143,6 +145,24 @@ export async function describesItself() {
   writeSync(1, '> output: by its number\n');
   process.on('warning', (warning) => say('warning', warning.name, warning.message, warning.code));
   process.emitWarning('careful', { type: 'OwnWarning', code: 'OWN' });
+}
+
+/** Load shedders, such as @fastify/under-pressure, take NaN for an overload. */
+export async function measuresItsLoad() {
+  const cpuMs = () => Object.values(os.cpus()[0].times).reduce((sum, ms) => sum + ms);
+  const delay = monitorEventLoopDelay({ resolution: 5 });
+  say('delay', Number.isNaN(delay.mean), delay.enable(), delay.enable());
+  await sleep(1);
+  const before = { loop: performance.eventLoopUtilization(), cpuMs: cpuMs() };
+  for (let turn = 0; turn < 10; turn++) {
+    await sleep(10);
+  }
+  say('delay', delay.mean > 4e6, delay.percentile(99) > 4e6, delay.disable(), delay.disable());
+  delay.reset();
+  await sleep(20);
+  say('delay', delay.count);
+  say('time', performance.eventLoopUtilization(before.loop).idle > 0, cpuMs() > before.cpuMs);
+  say('usage', Object.keys(process.resourceUsage()).join());
 }
 
 export async function losesItsLastListener() {
