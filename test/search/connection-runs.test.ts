@@ -43,6 +43,13 @@ describe('a swarm of a system with dependencies', () => {
     }
   });
 
+  it('gives each dependency the longest outage first', () => {
+    const specs = drawn({ dependencies: { db, cache: db } }, {}, 1).filter(
+      ({ scenario }) => scenario === 'silent-outage',
+    );
+    expect(specs.slice(0, 3).map(({ nemeses }) => Number(nemeses[0]?.options['for']))).toEqual([120, 120, 20]);
+  });
+
   it('has no fault that the dependency cannot take', () => {
     expect(faultsOf({ dependencies: { db: program } })).not.toMatch(/drop-commits|(kill|pause):nodes=db/);
   });
@@ -55,7 +62,7 @@ describe('a swarm of a system with dependencies', () => {
   it("does not shorten the system's own recovery timeout", () => {
     const tuning = { defaults: { opTimeoutMs: 2000, recoveryTimeoutMs: 600_000, clientsPerNode: 2 } };
     const timeoutsMs = drawn({ dependencies: { db }, tuning }, {}, 0, 14).map((spec) => spec.recoveryTimeoutMs);
-    expect(new Set(timeoutsMs)).toEqual(new Set([600_000, 640_000]));
+    expect(new Set(timeoutsMs)).toEqual(new Set([600_000, 840_000]));
   });
 
   it("keeps the user's settings", () => {
@@ -91,7 +98,7 @@ it('resets and cuts the links between programs, but not those of the built-in no
 
 describe('after an outage', { tags: 'slow', timeout: 120_000 }, () => {
   /** The seeds that kill the dependency for 20 and for 70 seconds. */
-  const short = 6;
+  const short = 18;
   const long = 54;
   async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
     const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/worker.mjs'));

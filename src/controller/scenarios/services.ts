@@ -15,8 +15,11 @@ import type { Plan, ScenarioContext, SystemConfig, Turn } from './scenario.ts';
 const resetRunMs = 10_000;
 /** Leaks need many resets. Other bugs need a connection that works for a while in between. */
 const resetPercents = [20, 50, 10];
-/** Packages give up, or change their state, after 6 to 60 seconds. */
-const outagesS = [20, 45, 120, 30, 70];
+/**
+ * Packages give up, or change their state, after 6 to 60 seconds. The longest outage passes all of
+ * those limits with no more operations than the others, so each dependency gets it first.
+ */
+const outagesS = [120, 20, 45, 30, 70];
 
 export function hasDependencies({ system }: SystemConfig): boolean {
   return dependenciesOf(system).size > 0;
@@ -98,7 +101,7 @@ export function outage(turn: Turn, kind: 'refusing' | 'silent'): Plan | null {
   const stop = kind === 'refusing' ? 'kill' : 'pause';
   const canStop = dependency !== undefined && survives(dependency, stop) && allows(turn, stop);
 
-  const forS = cycle(outagesS, round);
+  const forS = cycle(outagesS, Math.floor(round / Math.max(1, dependencies.length)));
   const atS = forS / 4;
   const options = { ...(nodes === undefined ? { shape: 'isolate-one' } : { nodes }), at: atS, for: forS };
   // A dependency that would lose its data in a restart refuses as it does behind a proxy: each
