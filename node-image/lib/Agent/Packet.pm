@@ -6,7 +6,7 @@ use warnings;
 use Exporter qw(import);
 use Socket qw(IPPROTO_TCP inet_aton inet_ntoa);
 
-our @EXPORT_OK = qw(TCP_RST TCP_SYN bare_segment checksum parse_tcp source_address to_reset total_length truncate_payload);
+our @EXPORT_OK = qw(TCP_FIN TCP_RST TCP_SYN bare_segment checksum parse_tcp source_address to_closing total_length truncate_payload);
 
 use constant {
   IP_TOTAL_LENGTH => 2,
@@ -18,7 +18,7 @@ use constant {
   TCP_FLAGS       => 13,
   TCP_CHECKSUM    => 16,
 };
-use constant { TCP_HEADER_BYTES => 20, TCP_SYN => 0x02, TCP_RST => 0x04, TCP_PSH => 0x08, TCP_ACK => 0x10 };
+use constant { TCP_HEADER_BYTES => 20, TCP_FIN => 0x01, TCP_SYN => 0x02, TCP_RST => 0x04, TCP_PSH => 0x08, TCP_ACK => 0x10 };
 
 sub source_address {
   my ($packet) = @_;
@@ -42,13 +42,13 @@ sub parse_tcp {
   return { %tcp, payload_bytes => total_length($packet) - $header_bytes, copied_bytes => length($packet) - $header_bytes };
 }
 
-# Turns a TCP segment into a reset of its connection. The receiver accepts it if it expects the sequence number, by default that of the segment.
-sub to_reset {
-  my ($packet, $sequence) = @_;
+# Turns a TCP segment into an empty one with TCP_RST or TCP_FIN. The receiver accepts it if it expects the sequence number, by default that of the segment.
+sub to_closing {
+  my ($packet, $flag, $sequence) = @_;
   my $ip  = substr $packet, 0, _ip_header_bytes($packet);
   my $tcp = substr $packet, length $ip, TCP_HEADER_BYTES;
   substr $tcp, TCP_SEQUENCE, 4, pack 'N', $sequence if defined $sequence;
-  substr $tcp, TCP_DATA_OFFSET, 2, pack 'CC', (TCP_HEADER_BYTES / 4) << 4, TCP_RST | TCP_ACK;
+  substr $tcp, TCP_DATA_OFFSET, 2, pack 'CC', (TCP_HEADER_BYTES / 4) << 4, $flag | TCP_ACK;
   return _assemble($ip, $tcp);
 }
 

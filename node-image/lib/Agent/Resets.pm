@@ -9,13 +9,13 @@ use warnings;
 use Socket qw(AF_INET IPPROTO_TCP SOCK_RAW inet_aton pack_sockaddr_in);
 use Time::HiRes qw(time);
 use Agent::Files qw(read_file);
-use Agent::Packet qw(TCP_RST TCP_SYN bare_segment parse_tcp to_reset truncate_payload);
+use Agent::Packet qw(TCP_FIN TCP_RST TCP_SYN bare_segment parse_tcp to_closing truncate_payload);
 
 # The same as `handshakeResponseCount` and `idleMs` in conditions.ts.
 use constant { HANDSHAKE_RESPONSES => 3, IDLE_S => 0.1 };
 use constant FAULTS => qw(drop-responses cut-responses reset-handshakes reset-idle);
 
-my (%ratios_by_address, %counts_by_address);
+my (%ratios_by_address, %counts_by_address, %total_by_address);
 # These are keyed by connection. `%doomed` has those whose next packet becomes a reset, each with the fault, and the sequence number if it differs.
 my (%response_count, %is_active, %doomed);
 my %is_listening;
@@ -117,12 +117,12 @@ sub _key {
   return join ':', @{$connection}{qw(server server_port client_port)};
 }
 
-# Resets the server, which otherwise would notice only when it sends again. Returns the reset for the client.
+# Resets the server, which otherwise would notice only when it sends again. Returns the packet for the client: RST and FIN in turn.
 sub _reset {
   my ($packet, $tcp, $fault, $sequence) = @_;
   _send($tcp, TCP_RST, $tcp->{acknowledged});
   $counts_by_address{ $tcp->{server} }{$fault}++;
-  return to_reset($packet, $sequence);
+  return to_closing($packet, ++$total_by_address{ $tcp->{server} } % 2 ? TCP_RST : TCP_FIN, $sequence);
 }
 
 sub _doom {

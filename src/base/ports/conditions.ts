@@ -3,7 +3,8 @@
 
 /**
  * The faults that reset connections. Any message to the host that opened a connection counts as a
- * response, and the server has processed the request.
+ * response, and the server has processed the request. The server gets RST. A link's clients get RST
+ * and FIN in turn: proxies and exiting processes send FIN, which raises no error on the socket.
  *
  * - `drop-responses`: instead of a response.
  * - `cut-responses`: after a part of a response, or right after all of it.

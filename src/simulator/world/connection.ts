@@ -343,7 +343,7 @@ export class Pipe {
       return;
     }
     this.drop();
-    this.#resetBothEnds();
+    this.#disconnect();
   }
 
   /**
@@ -422,17 +422,22 @@ export class Pipe {
       if (offset > 0 && this.receiver?.state === 'open') {
         this.receiver.receive(response.subarray(0, offset));
       }
-      this.#resetBothEnds();
+      this.#disconnect();
     });
     return true;
   }
 
-  /** Gives ECONNRESET first to the client and then to the server. */
-  #resetBothEnds(): void {
+  /** Ends the connection at the client, with RST and FIN in turn, and then resets the server. */
+  #disconnect(): void {
     const { from, to } = this.#link;
     const { receiver } = this;
-    const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: connection reset by peer`);
-    receiver?.process.deliver(() => receiver.destroy(error));
+    this.#link.disconnectCount += 1;
+    if (this.#link.disconnectCount % 2 === 0 && receiver?.state === 'open') {
+      receiver.receive('end');
+    } else {
+      const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: connection reset by peer`);
+      receiver?.process.deliver(() => receiver.destroy(error));
+    }
     this.#failSender('ECONNRESET', 'connection reset by peer');
   }
 

@@ -41,6 +41,8 @@ export class VirtualLink {
    * The time at which a bandwidth-limited link will have finished sending everything queued so far.
    */
   queueEndNs = 0;
+  /** How many connections the `resetFaults` have ended. */
+  disconnectCount = 0;
   readonly #conditions = new Map<string, LinkCondition>();
   /**
    * This link's random number generator. Each link has its own, so traffic on one link does not

@@ -2,7 +2,7 @@ use strict;
 use warnings;
 use Test::More;
 use Agent::NfQueue;
-use Agent::Packet qw(checksum parse_tcp source_address to_reset total_length truncate_payload);
+use Agent::Packet qw(TCP_RST checksum parse_tcp source_address to_closing total_length truncate_payload);
 use Agent::Resets;
 
 # A segment from 10.0.0.1:80 to 10.0.0.2:5000, with the sequence number 1234 and 12 bytes of TCP options.
@@ -40,7 +40,7 @@ subtest 'a new connection is reset only at its first three responses, an older o
 };
 
 subtest 'a reset keeps its connection and sequence number, and has valid checksums' => sub {
-  my $reset = to_reset(segment('response'));
+  my $reset = to_closing(segment('response'), TCP_RST);
   is_deeply [length $reset, total_length($reset)], [40, 40];
   is_deeply [unpack 'x20 nnNNCC', $reset], [80, 5000, 1234, 99, 5 << 4, 0x14];
   is checksum(substr $reset, 0, 20), "\0\0";

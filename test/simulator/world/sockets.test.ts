@@ -557,9 +557,9 @@ it('drops a response and resets the connection after the server has read the req
   expect(world.network.traffic('a', 'b')).toMatchObject({ 'drop-responses': 0 });
 });
 
-it('delivers part or all of a response before the reset', async () => {
+it('delivers part or all of a response, and then RST and FIN in turn', async () => {
   const { world, runFor, pair } = hosts();
-  const pairs = [];
+  const pairs: Awaited<ReturnType<typeof pair>>[] = [];
   for (let count = 0; count < 20; count++) {
     pairs.push(await pair());
   }
@@ -569,9 +569,9 @@ it('delivers part or all of a response before the reset', async () => {
   }
   await runFor(10);
   expect(new Set(pairs.map(([client]) => client.readBytes))).toEqual(new Set([1, 2]));
-  for (const [client, server] of pairs) {
-    expect([client.log, server.log]).toEqual([['received', 'ECONNRESET'], ['ECONNRESET']]);
-  }
+  const countOf = (log: string) => pairs.filter(([client]) => client.log.join() === log).length;
+  expect([countOf('received,ECONNRESET'), countOf('received,ended')]).toEqual([10, 10]);
+  expect(new Set(pairs.map(([, server]) => server.log.join()))).toEqual(new Set(['ECONNRESET']));
 });
 
 it('resets a connection only once both directions are silent, and only while the fault lasts', async () => {

@@ -95,6 +95,7 @@ const systems = [
   styled('driver', 'bad-partial', 'unique-ids'),
   styled('driver', 'bad-handshake', 'unique-ids'),
   styled('driver', 'bad-idle', 'unique-ids'),
+  styled('driver', 'bad-fin', 'unique-ids'),
   styled('dropped-commits', 'ok-savepoint', 'counter'),
   styled('dropped-commits', 'bad-retry-transaction', 'counter'),
 

@@ -50,13 +50,24 @@ describe.skipIf(!(await needsDocker()))('connection resets in Docker', () => {
     cluster.network.degrade('reset', [responses, { from: 'n1', to: 'n2' }], { resetRatios: { [fault]: 1 } });
   const poll = (node: TestedNode) => expect.poll(() => node.get('/'));
 
-  /** Expects ECONNRESET at both ends, and one counted reset. */
-  async function expectReset(fault: ResetFault): Promise<void> {
+  /** Causes the fault twice. The server gets RST both times, and the client RST and then FIN. */
+  async function expectDisconnects(fault: ResetFault, hasExpectedSize: (bytes: number) => boolean): Promise<void> {
     // libuv reports the end of the stream if it finds the last bytes and the reset at once.
-    const error = fault === 'cut-responses' ? expect.stringMatching(/ECONNRESET|EOF/) : 'ECONNRESET';
-    await poll(client).toMatchObject({ error });
-    await poll(server).toMatchObject({ error: 'ECONNRESET' });
-    expect((await cluster.network.traffic(responses))[fault]).toBe(1);
+    const reset = fault === 'cut-responses' ? expect.stringMatching(/ECONNRESET|EOF/) : 'ECONNRESET';
+    await client.get('/open');
+    await inject(fault);
+    for (const error of [reset, 'EOF']) {
+      if (error === 'EOF') {
+        await client.get('/open');
+      }
+      if (fault !== 'reset-idle') {
+        await client.get('/ask');
+      }
+      await poll(client).toMatchObject({ error });
+      await poll(server).toMatchObject({ error: 'ECONNRESET' });
+      expect(await client.get('/')).toSatisfy(({ bytes }) => hasExpectedSize(bytes));
+    }
+    expect((await cluster.network.traffic(responses))[fault]).toBe(2);
   }
 
   beforeAll(async () => {
@@ -69,25 +80,9 @@ describe.skipIf(!(await needsDocker()))('connection resets in Docker', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it.each(['drop-responses', 'reset-handshakes'] as const)('%s delivers nothing', async (fault) => {
-    await inject(fault);
-    await client.get('/open');
-    await client.get('/ask');
-    await expectReset(fault);
-    expect(await client.get('/')).toMatchObject({ bytes: 0 });
-  });
+  it.each(['drop-responses', 'reset-handshakes', 'reset-idle'] as const)('%s delivers nothing', (fault) =>
+    expectDisconnects(fault, (bytes) => bytes === 0),
+  );
 
-  it('cut-responses delivers a part', async () => {
-    await client.get('/open');
-    await inject('cut-responses');
-    await client.get('/ask');
-    await expectReset('cut-responses');
-    expect(await client.get('/')).toSatisfy(({ bytes }) => bytes > 0 && bytes < 1001);
-  });
-
-  it('reset-idle resets a connection of which the helper has seen no packet', async () => {
-    await client.get('/open');
-    await inject('reset-idle');
-    await expectReset('reset-idle');
-  });
+  it('cut-responses delivers a part', () => expectDisconnects('cut-responses', (bytes) => bytes > 0 && bytes < 1001));
 });

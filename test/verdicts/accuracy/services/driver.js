@@ -32,6 +32,13 @@ async function open() {
   if (STYLE !== 'bad-idle') {
     socket.on('error', () => idle.delete(socket));
   }
+  // FIN raises no error, so `bad-fin` waits for the rest of a response for ever, as http-proxy does.
+  socket.on('end', () => {
+    idle.delete(socket);
+    if (STYLE !== 'bad-fin') {
+      socket.destroy(new Error('the store closed the connection'));
+    }
+  });
   await exchange(socket, 'HELLO\n');
   return socket;
 }
