@@ -80,9 +80,9 @@ export function targetNodes({ nodes, system }: Cluster, nemesis: string): readon
 
 /**
  * The grace period in milliseconds between asking a node to exit and killing it. Matches
- * `docker stop`.
+ * Kubernetes' default.
  */
-export const terminationGraceMs = 10_000;
+export const terminationGraceMs = 30_000;
 
 /**
  * `freezer` pauses a node with the kernel's cgroup freezer, like `docker pause`. `signal` sends

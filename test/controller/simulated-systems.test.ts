@@ -154,7 +154,7 @@ it.each([
     'exited with 3',
     50,
   ],
-  ['ignores the signal', 'process.on("SIGTERM", () => undefined)', 'killed', 10_000],
+  ['ignores the signal', 'process.on("SIGTERM", () => undefined)', 'killed', 30_000],
 ])('SIGTERM terminates a program that %s, which does not count as a crash', async (_, code, detail, afterMs) => {
   const server = `require("http").createServer(() => undefined).listen(3000); ${code}`;
   await withProgramFiles({ 'server.cjs': server }, async (folder) => {

@@ -55,9 +55,6 @@ import { createPowerFaults } from './power-faults.ts';
 import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
 import { pollUntilReady, startPrograms } from './startup.ts';
 
-/** A service that is draining is blamed if it has to be killed, so it gets Kubernetes' 30 s. */
-const drainingGraceMs = 30_000;
-
 /**
  * An in-memory simulated cluster. It runs the same program as the containers, but in virtual time,
  * and its behaviour is fully determined by the seed.
@@ -273,14 +270,7 @@ export class SimCluster implements Cluster {
   terminate(name: string): Promise<void> {
     const node = this.#node(name);
     return this.clock.promise((resolve) => {
-      const kill = (): void => node.stop('killed');
-      let killTimer = this.clock.setTimer(terminationGraceMs, () => {
-        if (node.hasClosedServer && kindOf(this.system) === 'service') {
-          killTimer = this.clock.setTimer(drainingGraceMs - terminationGraceMs, kill);
-        } else {
-          kill();
-        }
-      });
+      const killTimer = this.clock.setTimer(terminationGraceMs, () => node.stop('killed'));
       node.terminate(() => {
         killTimer.cancel();
         resolve();
