@@ -34,7 +34,7 @@ export function memberOf(invocation: Operation): string {
   return invocation.node ?? `process ${sessionOf(invocation)}`;
 }
 
-/** A node, or else a client, that must have the whole log in the end. */
+/** A node or a reader that must have the whole log in the end. */
 class Member {
   /** The highest position that it has, as far as its last final read and later responses show. */
   reached = none;
@@ -67,6 +67,8 @@ class Member {
 export class Readers {
   readonly #log: Log;
   readonly #members = new Map<string, Member>();
+  /** The open readers that have made a final read. No other reader can catch up for them. */
+  readonly #finished = new Map<Operation['process'], Member>();
   /** The ranges that cursors passed. All readers pass the same holes, so each is kept once. */
   readonly #skips = new Map<EntryFilter, Map<string, Absence>>();
   #lost = new Set<Entry>();
@@ -77,6 +79,25 @@ export class Readers {
 
   member(name: string, concerns = everyEntry): Member {
     return getOrCreate(this.#members, name, () => new Member(this.#log, concerns));
+  }
+
+  /** Records that the reader of `process`, and so its member, has reached a position. */
+  advance(process: Operation['process'], member: Member, position: number): void {
+    member.advance(position);
+    this.#finished.get(process)?.advance(position);
+  }
+
+  /** Like `Member.finish`, for both the invocation's reader and its member. */
+  finish(invocation: Operation, member: Member, end: number, witness: Witness): void {
+    const reader = new Member(this.#log, member.concerns);
+    this.#finished.set(sessionOf(invocation), reader);
+    reader.finish(end, invocation.index, witness);
+    member.finish(end, invocation.index, witness);
+  }
+
+  /** Records that the reader of `process` has ended. Its member must still catch up. */
+  close(process: Operation['process']): void {
+    this.#finished.delete(process);
   }
 
   /** Records that a cursor passed positions without a delivery. The range may be empty. */
@@ -104,7 +125,9 @@ export class Readers {
   }
 
   shortfalls(): Absence[] {
-    return [...this.#members.values()].flatMap(({ shortfall }) => shortfall ?? []);
+    const all = this.#membersAndReaders().flatMap(({ shortfall }) => shortfall ?? []);
+    // One final read may be the last of both a reader and its member.
+    return [...new Map(all.map((shortfall) => [shortfall.witness, shortfall])).values()];
   }
 
   /**
@@ -134,6 +157,10 @@ export class Readers {
   /** Whether `check` has reported the entry as lost. */
   isLost(entry: Entry): boolean {
     return this.#lost.has(entry);
+  }
+
+  #membersAndReaders(): Member[] {
+    return [...this.#members.values(), ...this.#finished.values()];
   }
 
   /** The skips have the same filter. They may overlap, but each entry is visited only once. */
@@ -178,7 +205,7 @@ export class Readers {
 
   #reportShortfall({ first, last, witness }: Absence, missed: readonly Entry[], count: number): void {
     const log = this.#log;
-    const members = [...this.#members.values()];
+    const members = this.#membersAndReaders();
     const isKept = (entry: Entry) =>
       members.some(({ reached, concerns }) => reached >= entry.position && concerns(entry));
 

@@ -122,6 +122,9 @@ class Topic {
       } else if (f === 'seek' && completion.type === 'ok') {
         this.#seek(invocation);
       } else if (f !== 'debug-topic-partitions') {
+        for (const key of this.#cursorsOf(invocation).keys()) {
+          this.partitions.get(key)?.readers.close(sessionOf(invocation));
+        }
         this.#cursors.delete(sessionOf(invocation));
       }
     };
@@ -180,7 +183,7 @@ class Topic {
       const partition = this.#partition(key);
       for (const record of records) {
         cursors.set(key, partition.deliver(record, cursors.get(key), witness));
-        partition.readers.member(member).advance(record[0]);
+        partition.readers.advance(sessionOf(invocation), partition.readers.member(member), record[0]);
       }
     }
 
@@ -190,7 +193,7 @@ class Topic {
       }
       for (const [key, { next }] of cursors) {
         const { readers } = this.#partition(key);
-        readers.member(member).finish(next - 1, invocation.index, witness);
+        readers.finish(invocation, readers.member(member), next - 1, witness);
       }
     }
   }

@@ -237,22 +237,26 @@ class WatchedStore {
     }
 
     return ({ type, index }) => {
+      this.#unsubscribe(sessionOf(invocation));
       if (type === 'ok') {
         this.#subscriptions.set(sessionOf(invocation), {
           prefix,
           cursor: { next: from, since: index },
           latest: from - 1,
         });
-      } else {
-        this.#subscriptions.delete(sessionOf(invocation));
       }
     };
+  }
+
+  #unsubscribe(process: Operation['process']): void {
+    this.#subscriptions.delete(process);
+    this.#readers.close(process);
   }
 
   #events(invocation: Operation, completion: Operation): void {
     const process = sessionOf(invocation);
     if (completion.type !== 'ok') {
-      this.#subscriptions.delete(process);
+      this.#unsubscribe(process);
       return;
     }
     const witness = readBy('watcher', invocation, completion);
@@ -266,21 +270,21 @@ class WatchedStore {
       }
       if ('compacted' in response) {
         this.#cancellations.push({ revision: response.compacted, cursor: subscription.cursor, witness });
-        this.#subscriptions.delete(process);
+        this.#unsubscribe(process);
       } else if ('progress' in response) {
         this.#progress(subscription, response.progress, witness);
-        memberFor(subscription).advance(response.progress);
+        this.#readers.advance(process, memberFor(subscription), response.progress);
       } else {
         for (const events of groupByRevision(response.events)) {
           this.#deliver(subscription, events, witness);
-          memberFor(subscription).advance(subscription.latest);
+          this.#readers.advance(process, memberFor(subscription), subscription.latest);
         }
       }
     }
 
     const open = this.#subscriptions.get(process);
     if (open !== undefined && isMarkedFinal({ invocation, completion })) {
-      memberFor(open).finish(open.cursor.next - 1, invocation.index, witness);
+      this.#readers.finish(invocation, memberFor(open), open.cursor.next - 1, witness);
     }
   }
 

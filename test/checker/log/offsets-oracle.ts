@@ -34,11 +34,18 @@ class Topic {
     if (f === 'send') {
       this.#send(call);
     } else if (f === 'assign' || f === 'crash' || call.outcome !== 'ok') {
-      this.#cursors.delete(process);
+      this.#close(process);
     } else if (f === 'seek') {
       Object.assign(cursors, value);
     } else {
       this.#poll(call, cursors);
+    }
+  }
+
+  #close(process: Operation['process']): void {
+    this.#cursors.delete(process);
+    for (const { finalReads } of this.logs.values()) {
+      finalReads.delete(`reader ${process}`);
     }
   }
 
@@ -62,10 +69,10 @@ class Topic {
 
   #poll(call: Call, cursors: Record<string, number>): void {
     const { node, process, final } = call.invocation;
-    const member = node ?? `process ${process}`;
+    const members = [node ?? `process ${process}`, `reader ${process}`];
     const [[, batches]] = call.result as PollResult;
     if (batches === undefined) {
-      this.#cursors.delete(process);
+      this.#close(process);
       return;
     }
 
@@ -78,7 +85,7 @@ class Topic {
           claims.requireAt(passed, (slot) => slot === null);
         }
         claims.showEntry(call, offset, value);
-        claims.advances.push({ member, position: offset, call });
+        claims.advances.push(...members.map((member) => ({ member, position: offset, call })));
         this.polled.add(`${key} ${value}`);
         cursors[key] = offset + 1;
       }
@@ -87,7 +94,9 @@ class Topic {
     if (final) {
       this.hasBlindFinalPoll ||= Object.keys(cursors).length === 0;
       for (const [key, cursor] of Object.entries(cursors)) {
-        this.#log(key).finalReads.set(member, { call, end: cursor - 1, concerns: () => true });
+        for (const member of members) {
+          this.#log(key).finalReads.set(member, { call, end: cursor - 1, concerns: () => true });
+        }
       }
     }
   }

@@ -51,7 +51,7 @@ export class Claims<Entry> {
   readonly contents: { position: number; holds: (slot: Slot<Entry>) => boolean }[] = [];
   readonly shown: { position: number; call: Call }[] = [];
   readonly endReads: { position: number; call: Call }[] = [];
-  /** The last final read of each member. */
+  /** The last final read of each member, and of each open reader. */
   readonly finalReads = new Map<string, FinalRead<Entry>>();
   /** How far the responses of the members went. */
   readonly advances: { member: string; position: number; call: Call }[] = [];

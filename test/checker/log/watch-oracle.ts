@@ -38,6 +38,9 @@ class Store {
     const subscriptions = new Map<Operation['process'], Subscription>();
     for (const call of calls) {
       const { f, process, value } = call.invocation;
+      if (f === 'watch' || (f === 'events' && call.outcome !== 'ok')) {
+        this.claims.finalReads.delete(`reader ${process}`);
+      }
       if (f === 'update' && call.outcome !== 'fail') {
         this.#update(call);
       } else if (f === 'watch' && call.outcome === 'ok') {
@@ -84,7 +87,7 @@ class Store {
   #events(call: Call, subscription: Subscription): void {
     const { node, process, final } = call.invocation;
     const { prefix } = subscription;
-    const member = `${prefix} at ${node ?? process}`;
+    const members = [`${prefix} at ${node ?? process}`, `reader ${process}`];
     for (const response of call.result as WatchResponse[]) {
       if ('compacted' in response) {
         const { compacted } = response;
@@ -92,6 +95,7 @@ class Store {
         this.claims.require(
           this.#compactions.some(({ revision, began }) => revision >= compacted && began < call.ended),
         );
+        this.claims.finalReads.delete(`reader ${process}`);
         return;
       }
 
@@ -100,7 +104,7 @@ class Store {
       for (const position of revisions) {
         this.claims.require(position >= subscription.latest);
         this.claims.shown.push({ position, call });
-        this.claims.advances.push({ member, position, call });
+        this.claims.advances.push(...members.map((member) => ({ member, position, call })));
         subscription.latest = position;
       }
       this.#deliver(subscription, events);
@@ -108,7 +112,9 @@ class Store {
 
     if (final) {
       const concerns = (entry: Entry) => under(prefix, entry).length > 0;
-      this.claims.finalReads.set(member, { call, end: subscription.cursor - 1, concerns });
+      for (const member of members) {
+        this.claims.finalReads.set(member, { call, end: subscription.cursor - 1, concerns });
+      }
     }
   }
 
