@@ -278,3 +278,16 @@ export const hang = v.object({
   /** A half-open connection that may be the reason, such as `its connection to db:5432`. */
   halfOpen: v.optional(v.string()),
 });
+
+export const subscriptions = v.union([
+  /** Why there was no marker to wait for. */
+  v.object({ problem: v.string() }),
+  v.object({
+    outcome: convergenceOutcome,
+    timeoutMs: v.number(),
+    /** How many delivered their markers, and how many reported an error instead. */
+    reached: v.number(),
+    ended: v.number(),
+    behind: v.array(v.object({ node: v.string(), description: v.string(), idleMs: v.number() })),
+  }),
+]);

@@ -57,6 +57,8 @@ const eventSchemas = {
   replicas: values.replicasAtRest,
   /** Spans the system's `finalChecks`. */
   'final-checks': v.array(values.finalCheckOutcome),
+  /** The end of the wait for open subscriptions to deliver a last write. */
+  subscriptions: values.subscriptions,
   /** Requests or cron jobs did not end, in a long wait after the final reads. */
   hangs: v.object({ waitedMs: v.number(), hangs: v.array(values.hang) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */

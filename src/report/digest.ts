@@ -90,6 +90,7 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
   ['recovery', 'recovery'],
   ['errors', 'errors'],
   ['shutdowns', 'graceful shutdown'],
+  ['subscriptions', 'subscriptions'],
   ['logs', 'logs'],
   ['faults', null],
   ['guards', null],

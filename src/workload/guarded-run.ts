@@ -72,5 +72,8 @@ export function guardedRun(
   if (run.lag !== undefined) {
     guarded.lag = run.lag.bind(run);
   }
+  if (run.subscriptions !== undefined) {
+    guarded.subscriptions = run.subscriptions.bind(run);
+  }
   return guarded;
 }

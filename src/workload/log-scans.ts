@@ -3,7 +3,7 @@
 
 import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import type { Invocation } from '../system/tested-node.ts';
-import type { Perform } from './workload.ts';
+import { type Perform, spareClient } from './workload.ts';
 
 /** One pass through a node's log. It keeps its position, so that a new reader can continue it. */
 export interface LogScan {
@@ -24,12 +24,10 @@ export interface LogScan {
  * The pauses between reads that get no further, about 5 s in all. An empty response does not mean
  * the end of the log, because drivers fetch in the background.
  */
-const idlePausesMs = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
+export const idlePausesMs = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
 const retryDelayMs = 100;
 /** Every node gets this many readers, even if the nodes before it have used up the time. */
 const minAttempts = 3;
-/** The only client that every run has. A process has one reader, so the nodes take turns. */
-const scanningClient = 0;
 
 /** Continues each scan as far as its node goes. Resolves to whether all ended with a final read. */
 export async function scanAll(
@@ -39,6 +37,7 @@ export async function scanAll(
   deadline: Deadline,
 ): Promise<boolean> {
   let isComplete = true;
+  // A client has one reader, so the nodes take turns.
   for (const scan of scans) {
     for (let attempt = 1; !(await readToEnd(scan, clock, perform, deadline)); attempt++) {
       if (attempt >= minAttempts && deadline.isExpired()) {
@@ -53,7 +52,7 @@ export async function scanAll(
 
 /** Reads until the node has caught up or stays idle. Resolves to false if the reader broke. */
 async function readToEnd(scan: LogScan, clock: Clock, perform: Perform, deadline: Deadline): Promise<boolean> {
-  const call = (invocation: Invocation) => perform(scan.node, invocation, scanningClient);
+  const call = (invocation: Invocation) => perform(scan.node, invocation, spareClient);
   for (const invocation of scan.open()) {
     if ((await call(invocation)).type !== 'ok') {
       return false;

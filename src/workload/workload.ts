@@ -155,7 +155,32 @@ export interface WorkloadRun {
    * that the checkers need not be asked.
    */
   lag?(nodes: readonly string[]): Lag;
+  /**
+   * Returns the clients' open subscriptions. After the final reads, each must deliver a last write
+   * or report an error. So that `settle` need not close any, a run with this method has a spare
+   * client that takes no part in the load: pass -1 as the `client` of `Perform`.
+   */
+  subscriptions?(): readonly Subscription[];
 }
+
+/** A reader with state in a client, such as a watch or a consumer. */
+export interface Subscription {
+  readonly client: number;
+  readonly node: string;
+  /** The operation that returns its next entries. */
+  readonly read: Invocation;
+  /** By key, functions that create a new write which it must deliver. Each key is written once. */
+  readonly markers: Readonly<Record<string, () => Invocation>>;
+  /** How many positions it is behind the last entry that it must deliver, or 0. */
+  readonly remaining: number;
+  /** What it reads and where it is, as in `a watch of all keys at revision 7 of 9`. */
+  readonly description: string;
+  /** For how long it has delivered none of what it lacks. */
+  readonly idleMs: number;
+}
+
+/** See `WorkloadRun.subscriptions`. */
+export const spareClient = -1;
 
 export interface Lag {
   /** How many values the nodes lack. The wait for convergence ends at 0. */

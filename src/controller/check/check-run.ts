@@ -27,6 +27,7 @@ import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress
 import { checkRecovery, damageWarnings, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
+import { checkSubscriptions } from '../../checker/log/subscriptions.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
 import { findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
@@ -156,6 +157,9 @@ function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checker
   const checkers: Record<string, Checker> = {};
   if (hasFinalChecks(spec)) {
     checkers['finalChecks'] = aroundFinalRestart(checkFinalChecks, false);
+  }
+  if (lastEvent(history, 'subscriptions') !== undefined) {
+    checkers['subscriptions'] = aroundFinalRestart(checkSubscriptions, true);
   }
   if (hangs !== null) {
     checkers['hangs'] = () => hangs;

@@ -9,7 +9,7 @@ import type { NewOperation, RecordOperation } from '../../history/operation.ts';
 import type { TraitTable } from '../../history/operation-traits.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
-import type { IdleClient, WorkloadRun } from '../../workload/workload.ts';
+import { type IdleClient, spareClient, type WorkloadRun } from '../../workload/workload.ts';
 import type { ScriptedOperation } from '../script.ts';
 import type { Bursts, SharedChoice } from './bursts.ts';
 import { LeaderSearch } from './leader-search.ts';
@@ -68,7 +68,7 @@ export interface ClientSettings {
  * process number and new client connections.
  */
 interface Worker {
-  /** The worker's zero-based index. Read-only workers come last. */
+  /** The worker's zero-based index, or `spareClient`. Read-only workers come last. */
   readonly index: number;
   readonly isReadOnly: boolean;
   process: number;
@@ -129,8 +129,9 @@ export class Clients {
 
     const { concurrency, readers } = settings;
     const count = concurrency + (ports.workload.nextRead === undefined ? 0 : readers);
-    this.#workers = Array.from({ length: count }, (_, index) => ({
-      index,
+    const spares = ports.workload.subscriptions === undefined ? 0 : 1;
+    this.#workers = Array.from({ length: count + spares }, (_, index) => ({
+      index: index < count ? index : spareClient,
       isReadOnly: index >= concurrency,
       process: index,
       clients: new Map(),
@@ -159,7 +160,7 @@ export class Clients {
 
     for (const { atNs, client, node, isReadOnly, random, shared } of script) {
       const worker = this.#workers[client];
-      if (worker === undefined) {
+      if (worker?.index !== client) {
         continue;
       }
       const start = (): void => {
@@ -355,6 +356,9 @@ export class Clients {
    */
   #pickNode({ index, operationCount, isReadOnly }: Worker): string | null {
     const { nodes, concurrency } = this.#settings;
+    if (index === spareClient) {
+      return null;
+    }
     if (isReadOnly || concurrency >= nodes.length) {
       return this.#availableNode(nodes[index % nodes.length]);
     }
@@ -427,7 +431,8 @@ export class Clients {
     if (existing !== undefined) {
       return existing;
     }
-    const hasLongTimeout = Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0;
+    const hasLongTimeout =
+      worker.index === spareClient || Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0;
     const client = this.#ports.openClient(node, hasLongTimeout);
     worker.clients.set(node, client);
     return client;

@@ -204,7 +204,7 @@ async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): P
  * Calls `measure` until nothing is missing, or there is no progress for `timeoutMs`. Time lost to
  * an overloaded machine does not count. `measure` resolves to null if a node could not be read.
  */
-async function repeatWhileBehind(
+export async function repeatWhileBehind(
   { cluster: { clock }, machine, interrupt, crashes, context }: Run,
   timeoutMs: number,
   describeWait: (missing: number) => string,

@@ -12,6 +12,7 @@ import type { Run } from '../run-state.ts';
 import { awaitCommitIndexes, awaitConvergence, compareReplicas, recordCommitLag } from './convergence.ts';
 import { runFinalChecks } from './final-checks.ts';
 import { awaitRecovery } from './recovery.ts';
+import { awaitSubscriptions } from './subscriptions.ts';
 /** Ends the load, and waits for the cluster to recover. Resolves to the nodes that did. */
 export async function recover(run: Run): Promise<readonly string[]> {
   const { cluster, record } = run;
@@ -122,7 +123,11 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
   if (run.options.system.hasFinalChecks && areAllUp) {
     await runFinalChecks(run);
   }
-  return outcome === 'converged' && isCaughtUp && areLevel;
+  const isComplete = outcome === 'converged' && isCaughtUp && areLevel;
+  if (isComplete && areAllUp && run.workload.subscriptions !== undefined) {
+    return awaitSubscriptions(run, () => readNodes(run, nodes));
+  }
+  return isComplete;
 }
 
 /** Performs the final reads. Unless replicas may lag, they count as converged if all succeed. */

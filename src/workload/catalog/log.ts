@@ -6,7 +6,7 @@
 // moved or closed its consumer.
 
 import { getOrCreate } from '../../base/multimap.ts';
-import type { Deadline } from '../../base/ports/clock.ts';
+import { type Deadline, nowMs } from '../../base/ports/clock.ts';
 import { isNumber, isRecord } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { checkOffsets } from '../../checker/log/offsets.ts';
@@ -16,7 +16,7 @@ import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { expectResult, type ResultType } from '../results.ts';
-import type { IdleClient, Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
+import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 type Send<Value> = readonly [readonly ['send', key: string, value: Value]];
 type Poll = readonly [readonly ['poll', PolledRecords]];
@@ -60,6 +60,10 @@ interface Consumer {
   readonly keys: readonly string[];
   /** Whether it has done nothing since its `assign`. */
   isNew: boolean;
+  /** By key. Before a seek or a record it may start anywhere, even after a later write. */
+  readonly cursors: Map<string, { readonly next: number; readonly movedMs: number }>;
+  /** Whether its last poll had nothing for a key in which a record was due. */
+  isWaiting: boolean;
 }
 
 class LogRun implements WorkloadRun {
@@ -70,6 +74,8 @@ class LogRun implements WorkloadRun {
   readonly #ends = new Map<string, number>();
   /** By client number. */
   readonly #consumers = new Map<number, Consumer>();
+  /** By client number. */
+  readonly #keepsConsumers = new Map<number, boolean>();
   /** By node. */
   readonly #scans = new Map<string, LogScan>();
   #lastValue = 0;
@@ -82,9 +88,14 @@ class LogRun implements WorkloadRun {
 
   nextRead({ number, node, random }: IdleClient): Invocation | 'pending' {
     const consumer = this.#consumers.get(number);
+    // An assign or a seek may revive a silent consumer, so half of the clients wait.
+    const keepsConsumers = getOrCreate(this.#keepsConsumers, number, () => this.#keepsConsumers.size % 2 === 1);
+    if (keepsConsumers && consumer?.isWaiting) {
+      return consumer.node === node ? poll : 'pending';
+    }
     if (consumer === undefined || random.fraction() < 0.05) {
       const keys = random.shuffle(this.#keys).slice(0, random.integer(1, this.#keys.length));
-      this.#consumers.set(number, { node, keys, isNew: true });
+      this.#consumers.set(number, { node, keys, isNew: true, cursors: new Map(), isWaiting: false });
       return { f: 'assign', value: keys };
     }
     if (consumer.node !== node) {
@@ -103,7 +114,8 @@ class LogRun implements WorkloadRun {
     return this.#send();
   }
 
-  completed({ f }: Invocation, { type, value }: Completion, client: number): void {
+  completed({ f, value: requested }: Invocation, { type, value }: Completion, client: number): void {
+    const consumer = this.#consumers.get(client);
     if (type === 'info' || (type === 'fail' && f !== 'send')) {
       this.#consumers.delete(client);
     } else if (type === 'ok' && f === 'send') {
@@ -111,6 +123,14 @@ class LogRun implements WorkloadRun {
       movePast(this.#ends, { [key]: [record] });
     } else if (f === 'poll') {
       movePast(this.#ends, recordsOf(value));
+      if (consumer !== undefined) {
+        const offsets = new Map<string, number>();
+        movePast(offsets, recordsOf(value));
+        this.#moveCursors(consumer, offsets);
+        consumer.isWaiting = this.#laggingCursors(consumer).some(({ key }) => !offsets.has(key));
+      }
+    } else if (f === 'seek' && consumer !== undefined) {
+      this.#moveCursors(consumer, Object.entries(requested as Record<string, number>));
     }
   }
 
@@ -119,8 +139,40 @@ class LogRun implements WorkloadRun {
     return scanAll(scans, this.#context.clock, perform, deadline);
   }
 
-  #send(): Invocation {
-    return { f: 'send', value: [['send', this.#context.random.pick(this.#keys), ++this.#lastValue]] };
+  subscriptions(): Subscription[] {
+    const timeMs = nowMs(this.#context.clock);
+    return [...this.#consumers].map(([client, consumer]) => {
+      const lagging = this.#laggingCursors(consumer);
+      const positions = lagging.map(({ key, next, end }) => `"${key}" at offset ${next} of ${end - 1}`);
+      return {
+        client,
+        node: consumer.node,
+        read: poll,
+        markers: Object.fromEntries(consumer.keys.map((key) => [key, () => this.#send(key)])),
+        remaining: lagging.reduce((sum, { next, end }) => sum + end - next, 0),
+        description: `a consumer of ${positions.join(', ')}`,
+        idleMs: timeMs - Math.max(0, ...lagging.map(({ movedMs }) => movedMs)),
+      };
+    });
+  }
+
+  #moveCursors({ keys, cursors }: Consumer, offsets: Iterable<readonly [string, number]>): void {
+    for (const [key, next] of offsets) {
+      // A driver may still return what it had fetched for an earlier assignment.
+      if (keys.includes(key)) {
+        cursors.set(key, { next, movedMs: nowMs(this.#context.clock) });
+      }
+    }
+  }
+
+  #laggingCursors({ cursors }: Consumer) {
+    return [...cursors]
+      .map(([key, cursor]) => ({ key, ...cursor, end: this.#ends.get(key) ?? 0 }))
+      .filter(({ next, end }) => next < end);
+  }
+
+  #send(key = this.#context.random.pick(this.#keys)): Invocation {
+    return { f: 'send', value: [['send', key, ++this.#lastValue]] };
   }
 
   /** The offset may be a hole or the log's end, but never lies beyond that. */

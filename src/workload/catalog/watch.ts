@@ -16,7 +16,7 @@ import type { WatchClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { expectResult, type ResultType } from '../results.ts';
-import type { IdleClient, Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
+import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 type Changes = Readonly<Record<string, number | null>>;
 
@@ -99,6 +99,10 @@ interface Watcher {
   node: string | null;
   /** The revision at which it resumes. */
   next: number;
+  /** When it was last opened, or got further. */
+  movedMs: number;
+  /** Whether its last read got no further, although a change was due. */
+  isWaiting: boolean;
 }
 
 class WatchRun implements WorkloadRun {
@@ -111,6 +115,8 @@ class WatchRun implements WorkloadRun {
   readonly #scans = new Map<string, LogScan>();
   /** By client number. */
   readonly #keepsWatches = new Map<number, boolean>();
+  /** For each key, the highest revision at which a response has shown a change. */
+  readonly #lastByKey = new Map<string, number>();
   #firstCompactionMs: number | undefined;
   #lastValue = 0;
   /**
@@ -139,7 +145,9 @@ class WatchRun implements WorkloadRun {
       return 'pending';
     }
     const keepsWatches = getOrCreate(this.#keepsWatches, number, () => this.#keepsWatches.size % 2 === 1);
-    const isDue = nowMs(this.#context.clock) >= (this.#watchers.get(number)?.endMs ?? 0);
+    const { endMs = 0, isWaiting = false } = this.#watchers.get(number) ?? {};
+    // Replacing a watch that has fallen silent would hide that.
+    const isDue = nowMs(this.#context.clock) >= endMs && !isWaiting;
     if (keepsWatches ? isDue : random.fraction() < 0.1) {
       this.#watchers.delete(number);
     }
@@ -147,6 +155,7 @@ class WatchRun implements WorkloadRun {
     const watcher = getOrCreate(this.#watchers, number, () => this.#createWatcher());
     if (watcher.node === null) {
       watcher.node = node;
+      watcher.movedMs = nowMs(this.#context.clock);
       return { f: 'watch', value: { from: watcher.next, prefix: watcher.prefix } };
     }
     return watcher.node === node ? events : 'pending';
@@ -155,7 +164,7 @@ class WatchRun implements WorkloadRun {
   probe(): Invocation {
     // Probes follow faults and restarts, after which the log must be read again from the start.
     this.#scans.clear();
-    return { f: 'update', value: { [this.#context.random.pick(this.#keys)]: ++this.#lastValue } };
+    return this.#put(this.#context.random.pick(this.#keys));
   }
 
   completed(invocation: Invocation, { type, value, error }: Completion, client: number): void {
@@ -173,8 +182,8 @@ class WatchRun implements WorkloadRun {
       this.#receive(watcher, value as readonly WatchResponse[]);
     } else if (f === 'update' && type === 'ok') {
       const { revision, changes } = value as Update;
-      if (Object.keys(changes).length > 0) {
-        this.#noteChange(revision);
+      for (const key of Object.keys(changes)) {
+        this.#noteChange(revision, key);
       }
     }
   }
@@ -187,9 +196,36 @@ class WatchRun implements WorkloadRun {
     return scanAll(scans, this.#context.clock, perform, deadline);
   }
 
+  subscriptions(): Subscription[] {
+    return [...this.#watchers].flatMap(([client, { node, prefix, next, movedMs }]) => {
+      const key = this.#keys.find((candidate) => candidate.startsWith(prefix));
+      if (node === null || key === undefined) {
+        return [];
+      }
+      const last = this.#lastUnder(prefix);
+      return {
+        client,
+        node,
+        read: events,
+        markers: { [key]: () => this.#put(key) },
+        remaining: Math.max(0, last + 1 - next),
+        description: `a watch of ${prefix === '' ? 'all keys' : `"${prefix}"`} at revision ${next} of ${last}`,
+        idleMs: nowMs(this.#context.clock) - movedMs,
+      };
+    });
+  }
+
+  #lastUnder(prefix: string): number {
+    return [...this.#lastByKey].reduce((last, [key, at]) => (key.startsWith(prefix) ? Math.max(last, at) : last), 0);
+  }
+
   /** The lowest revision of this run that the system must still have. */
   get #oldest(): number {
     return Math.max(this.#first, this.#compacted);
+  }
+
+  #put(key: string): Invocation {
+    return { f: 'update', value: { [key]: ++this.#lastValue } };
   }
 
   #update(): Invocation {
@@ -226,12 +262,14 @@ class WatchRun implements WorkloadRun {
       prefix: keyPrefix + random.pick(['', ...groups]),
       node: null,
       next: random.pick(Object.values(starts)),
+      movedMs: nowMs(clock),
+      isWaiting: false,
     };
   }
 
   #receive(watcher: Watcher | undefined, responses: readonly WatchResponse[]): void {
-    for (const [revision] of eventsOf(responses)) {
-      this.#noteChange(revision);
+    for (const [revision, key] of eventsOf(responses)) {
+      this.#noteChange(revision, key);
     }
     // An operator may have compacted.
     const last = responses.at(-1);
@@ -239,12 +277,16 @@ class WatchRun implements WorkloadRun {
       this.#compacted = Math.max(this.#compacted, Math.min(last.compacted, this.#last));
     }
     if (watcher !== undefined) {
-      watcher.next = revisionAfter(watcher.next, responses);
+      const next = revisionAfter(watcher.next, responses);
+      watcher.movedMs = next > watcher.next ? nowMs(this.#context.clock) : watcher.movedMs;
+      watcher.isWaiting = next === watcher.next && next <= this.#lastUnder(watcher.prefix);
+      watcher.next = next;
       watcher.node = isCancelled(responses) ? null : watcher.node;
     }
   }
 
-  #noteChange(revision: number): void {
+  #noteChange(revision: number, key: string): void {
+    this.#lastByKey.set(key, Math.max(this.#lastByKey.get(key) ?? 0, revision));
     this.#first = Math.min(this.#first, revision);
     this.#last = Math.max(this.#last, revision);
   }

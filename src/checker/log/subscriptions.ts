@@ -1,0 +1,57 @@
+import { formatElapsed, plural } from '../../base/format.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import { extractFaults, mayHaveEffect } from '../health/faults.ts';
+import { inconclusiveWaits } from '../invariants/convergence.ts';
+import type { CheckerResult, FaultRecord } from '../verdict.ts';
+
+const excuses = { ...inconclusiveWaits, progressing: 'deliveries went on; raise --recovery-timeout or lower --rate' };
+
+/** Checks that every subscription still open after the faults delivered a last write, or ended. */
+export function checkSubscriptions(history: readonly Operation[]): CheckerResult {
+  const stats = { reached: 0, ended: 0 };
+  let doubt: string | undefined;
+  for (const { index, time = 0, value } of eventsOf(history, 'subscriptions')) {
+    if ('problem' in value) {
+      doubt ??= `open subscriptions could not be checked: ${value.problem}`;
+      continue;
+    }
+    stats.reached += value.reached;
+    stats.ended += value.ended;
+
+    const failure = `neither delivered the last write nor reported an error within ${value.timeoutMs / 1000} s`;
+    const reason = `${plural(value.behind.length, 'open subscription')} ${failure}`;
+    if (value.outcome === 'timeout') {
+      const faults = extractFaults(history).filter(mayHaveEffect);
+      const anomalies = value.behind
+        .toSorted((a, b) => b.idleMs - a.idleMs)
+        .map(({ node, description, idleMs }) => ({
+          kind: 'no-recovery',
+          sentence: `On ${node}, ${description} ${failure}, although a new reader got that write. ${describeSilence(time - idleMs * 1e6, faults)}`,
+          operations: [index],
+          nodes: [node],
+        }));
+      return { valid: false, reason, anomalies, stats };
+    }
+    if (value.outcome !== 'converged') {
+      doubt ??= `${reason}, but ${excuses[value.outcome]}`;
+    }
+  }
+
+  if (doubt !== undefined) {
+    return { valid: 'unknown', reason: doubt, anomalies: [], stats };
+  }
+  const reason = `open subscriptions delivered a last write ${plural(stats.reached, 'time')}, and reported ${plural(stats.ended, 'error')}`;
+  return { valid: true, untested: stats.reached === 0, reason, anomalies: [], stats };
+}
+
+/** Names the first fault during the silence, or else the last one before it. */
+function describeSilence(sinceNs: number, faults: readonly FaultRecord[]): string {
+  const silence = `It has been silent since ${formatElapsed(sinceNs)}`;
+  const fault = faults.find(({ endTime = sinceNs }) => endTime >= sinceNs) ?? faults.at(-1);
+  if (fault === undefined) {
+    return `${silence}.`;
+  }
+  const order = fault.startTime > sinceNs ? 'next' : 'previous';
+  return `${silence}; the ${order} fault was ${fault.nemesis} ${fault.description} at ${formatElapsed(fault.startTime)}.`;
+}
