@@ -60,6 +60,7 @@ const workloadSchema = objectOf<Workload>({
   options: v.optional(
     dictionary(v.union([v.literal(0), positiveInteger], '0 or a positive integer'), 'an object of integers'),
   ),
+  readersPerNode: v.optional(positiveInteger),
   start: aFunction,
   operations: functionsByName,
   traits: v.optional(dictionary(traitsSchema, 'an object of traits by operation name')),

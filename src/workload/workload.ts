@@ -37,6 +37,8 @@ export interface Workload<Client extends object = object> {
    * colons: `--workload append:keys=6`. An option that is off unless set has the default 0.
    */
   readonly options?: WorkloadOptions;
+  /** The default number of read-only clients for each node, if it is not 1. */
+  readonly readersPerNode?: number;
   /** Creates the state of one run. */
   start(context: WorkloadContext): WorkloadRun;
   /** The functions that perform operations with a client, keyed by operation name (`f`). */

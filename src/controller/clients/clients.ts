@@ -226,7 +226,10 @@ export class Clients {
       } else if (idle.length === 0) {
         this.#waiting.push(start);
       } else {
-        start(this.#randomAfterLoad.pick(idle));
+        // An unknown outcome would close a subscription before it is checked.
+        const subscribers = this.#ports.workload.subscriptions?.().map((each) => each.client) ?? [];
+        const others = idle.filter(({ index }) => !subscribers.includes(index));
+        start(this.#randomAfterLoad.pick(others.length > 0 ? others : idle));
       }
     });
   }

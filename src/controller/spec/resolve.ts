@@ -109,7 +109,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     ...(plan?.unavailableFaults && { unavailableFaults: plan.unavailableFaults }),
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
     ...plain,
-    ...clientCounts(values, nodes.length),
+    ...clientCounts(values, nodes.length, workload),
     opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
     recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaults?.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),
     seed,
@@ -128,13 +128,17 @@ function overriddenOptions(system: SystemDefinition, options: SystemOptions, bug
   return Object.keys(options).filter((name) => options[name] !== system.options?.[name]?.default || name in preset);
 }
 
-function clientCounts(request: RunRequest, nodeCount: number): Pick<RunSpec, 'concurrency' | 'readers'> {
+function clientCounts(
+  request: RunRequest,
+  nodeCount: number,
+  { readersPerNode = 1 }: Workload,
+): Pick<RunSpec, 'concurrency' | 'readers'> {
   const total = (clients: ClientCount) => ('count' in clients ? clients.count : clients.perNode * nodeCount);
   const tuned = request.system.definition.tuning?.defaults;
   const defaultCount = tuned ? tuned.clientsPerNode * nodeCount : Math.max(minDefaultClients, 2 * nodeCount);
 
   const concurrency = total(request.concurrency ?? { count: defaultCount });
-  const readers = total(request.readers ?? { perNode: concurrency < nodeCount ? 0 : 1 });
+  const readers = total(request.readers ?? { perNode: concurrency < nodeCount ? 0 : readersPerNode });
   return { concurrency, readers };
 }
 

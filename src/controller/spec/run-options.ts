@@ -244,7 +244,7 @@ export const derivedOptions = {
     group: 'Load',
     type: clientCountType(0),
     description: 'the number of additional clients that only read',
-    defaultDescription: 'one per node; 0 if there are fewer clients than nodes',
+    defaultDescription: 'one per node, or two for log and watch; 0 if there are fewer clients than nodes',
   },
   opTimeoutMs: {
     name: 'opTimeout',

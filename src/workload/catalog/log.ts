@@ -15,6 +15,7 @@ import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
+import { LongLivedReaders } from '../long-lived-readers.ts';
 import { expectResult, type ResultType } from '../results.ts';
 import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
@@ -46,6 +47,7 @@ export const log: Workload<LogClient> = {
     poll: async (client) => [['poll', expectResult('poll', await client.poll(), recordsType)]],
   },
   traits: { assign: localRead, seek: localRead, poll: { ...localRead, mayBlock: true } },
+  readersPerNode: 2,
   converges: true,
   checkers: { log: checkOffsets },
 };
@@ -62,20 +64,17 @@ interface Consumer {
   isNew: boolean;
   /** By key. Before a seek or a record it may start anywhere, even after a later write. */
   readonly cursors: Map<string, { readonly next: number; readonly movedMs: number }>;
-  /** Whether its last poll had nothing for a key in which a record was due. */
-  isWaiting: boolean;
 }
 
 class LogRun implements WorkloadRun {
-  readonly next = mix([1, () => this.#send()], [1, (client) => this.nextRead(client)]);
+  readonly next = mix([1, (client) => this.#write(client)], [1, (client) => this.#read(client)]);
   readonly #context: WorkloadContext;
+  readonly #longLived: LongLivedReaders;
   readonly #keys: readonly string[];
   /** For each key, the offset after the highest that any response has shown. */
   readonly #ends = new Map<string, number>();
   /** By client number. */
   readonly #consumers = new Map<number, Consumer>();
-  /** By client number. */
-  readonly #keepsConsumers = new Map<number, boolean>();
   /** By node. */
   readonly #scans = new Map<string, LogScan>();
   #lastValue = 0;
@@ -83,19 +82,23 @@ class LogRun implements WorkloadRun {
   constructor(context: WorkloadContext) {
     const { keyPrefix, options } = context;
     this.#context = context;
+    this.#longLived = new LongLivedReaders(context.clock);
     this.#keys = Array.from({ length: options['keys']! }, (_, index) => `${keyPrefix}k${index + 1}`);
   }
 
-  nextRead({ number, node, random }: IdleClient): Invocation | 'pending' {
-    const consumer = this.#consumers.get(number);
-    // An assign or a seek may revive a silent consumer, so half of the clients wait.
-    const keepsConsumers = getOrCreate(this.#keepsConsumers, number, () => this.#keepsConsumers.size % 2 === 1);
-    if (keepsConsumers && consumer?.isWaiting) {
-      return consumer.node === node ? poll : 'pending';
+  nextRead(client: IdleClient): Invocation | 'pending' {
+    const consumer = this.#consumers.get(client.number);
+    if (!this.#longLived.includes(client) || consumer?.node !== client.node || consumer.cursors.size === 0) {
+      return this.#read(client);
     }
+    return this.#longLived.takeTurn(client.node) ? poll : 'pending';
+  }
+
+  #read({ number, node, random }: IdleClient): Invocation | 'pending' {
+    const consumer = this.#consumers.get(number);
     if (consumer === undefined || random.fraction() < 0.05) {
       const keys = random.shuffle(this.#keys).slice(0, random.integer(1, this.#keys.length));
-      this.#consumers.set(number, { node, keys, isNew: true, cursors: new Map(), isWaiting: false });
+      this.#consumers.set(number, { node, keys, isNew: true, cursors: new Map() });
       return { f: 'assign', value: keys };
     }
     if (consumer.node !== node) {
@@ -106,6 +109,11 @@ class LogRun implements WorkloadRun {
     const keys = consumer.isNew ? consumer.keys : [random.pick(consumer.keys)];
     consumer.isNew = false;
     return random.fraction() < seekProbability ? seek(keys, (key) => this.#pickOffset(key)) : poll;
+  }
+
+  #write(client: IdleClient): Invocation {
+    this.#longLived.noteWrite(client);
+    return this.#send();
   }
 
   probe(): Invocation {
@@ -119,6 +127,7 @@ class LogRun implements WorkloadRun {
     if (type === 'info' || (type === 'fail' && f !== 'send')) {
       this.#consumers.delete(client);
     } else if (type === 'ok' && f === 'send') {
+      this.#longLived.noteAck(client);
       const [[, key, record]] = value as Send<readonly [number, number]>;
       movePast(this.#ends, { [key]: [record] });
     } else if (f === 'poll') {
@@ -127,7 +136,6 @@ class LogRun implements WorkloadRun {
         const offsets = new Map<string, number>();
         movePast(offsets, recordsOf(value));
         this.#moveCursors(consumer, offsets);
-        consumer.isWaiting = this.#laggingCursors(consumer).some(({ key }) => !offsets.has(key));
       }
     } else if (f === 'seek' && consumer !== undefined) {
       this.#moveCursors(consumer, Object.entries(requested as Record<string, number>));

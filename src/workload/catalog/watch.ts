@@ -15,6 +15,7 @@ import { type Completion, type Invocation, Refused } from '../../system/tested-n
 import type { WatchClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
+import { LongLivedReaders } from '../long-lived-readers.ts';
 import { expectResult, type ResultType } from '../results.ts';
 import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
@@ -52,6 +53,7 @@ export const watch: Workload<WatchClient> = {
     watch: { ...localRead, mayBlock: true },
     events: localRead,
   },
+  readersPerNode: 2,
   converges: true,
   checkers: { watch: checkWatch },
 };
@@ -101,13 +103,16 @@ interface Watcher {
   next: number;
   /** When it was last opened, or got further. */
   movedMs: number;
-  /** Whether its last read got no further, although a change was due. */
-  isWaiting: boolean;
 }
 
 class WatchRun implements WorkloadRun {
-  readonly next = mix([50, () => this.#update()], [50, (client) => this.nextRead(client)], [1, () => this.#compact()]);
+  readonly next = mix(
+    [50, (client) => this.#update(client)],
+    [50, (client) => this.#read(client)],
+    [1, () => this.#compact()],
+  );
   readonly #context: WorkloadContext;
+  readonly #longLived: LongLivedReaders;
   readonly #keys: readonly string[];
   /** By client number. */
   readonly #watchers = new Map<number, Watcher>();
@@ -134,31 +139,46 @@ class WatchRun implements WorkloadRun {
   constructor(context: WorkloadContext) {
     const { keyPrefix, options } = context;
     this.#context = context;
+    this.#longLived = new LongLivedReaders(context.clock);
     this.#keys = Array.from(
       { length: options['keys']! },
       (_, index) => `${keyPrefix}${groups[index % groups.length]}k${index + 1}`,
     );
   }
 
-  nextRead({ number, node, random }: IdleClient): Invocation | 'pending' {
+  nextRead(client: IdleClient): Invocation | 'pending' {
+    if (!this.#longLived.includes(client) || this.#last === 0) {
+      return this.#read(client);
+    }
+    const { number, node } = client;
+    const watcher = getOrCreate(this.#watchers, number, () => ({ ...this.#createWatcher(), next: this.#last + 1 }));
+    if (watcher.node === null) {
+      return this.#open(watcher, node);
+    }
+    return watcher.node === node && this.#longLived.takeTurn(node) ? events : 'pending';
+  }
+
+  #read({ number, node, random }: IdleClient): Invocation | 'pending' {
     if (this.#last === 0) {
       return 'pending';
     }
     const keepsWatches = getOrCreate(this.#keepsWatches, number, () => this.#keepsWatches.size % 2 === 1);
-    const { endMs = 0, isWaiting = false } = this.#watchers.get(number) ?? {};
-    // Replacing a watch that has fallen silent would hide that.
-    const isDue = nowMs(this.#context.clock) >= endMs && !isWaiting;
+    const isDue = nowMs(this.#context.clock) >= (this.#watchers.get(number)?.endMs ?? 0);
     if (keepsWatches ? isDue : random.fraction() < 0.1) {
       this.#watchers.delete(number);
     }
 
     const watcher = getOrCreate(this.#watchers, number, () => this.#createWatcher());
     if (watcher.node === null) {
-      watcher.node = node;
-      watcher.movedMs = nowMs(this.#context.clock);
-      return { f: 'watch', value: { from: watcher.next, prefix: watcher.prefix } };
+      return this.#open(watcher, node);
     }
     return watcher.node === node ? events : 'pending';
+  }
+
+  #open(watcher: Watcher, node: string): Invocation {
+    watcher.node = node;
+    watcher.movedMs = nowMs(this.#context.clock);
+    return { f: 'watch', value: { from: watcher.next, prefix: watcher.prefix } };
   }
 
   probe(): Invocation {
@@ -181,6 +201,7 @@ class WatchRun implements WorkloadRun {
     } else if (f === 'events' && type === 'ok') {
       this.#receive(watcher, value as readonly WatchResponse[]);
     } else if (f === 'update' && type === 'ok') {
+      this.#longLived.noteAck(client);
       const { revision, changes } = value as Update;
       for (const key of Object.keys(changes)) {
         this.#noteChange(revision, key);
@@ -228,7 +249,8 @@ class WatchRun implements WorkloadRun {
     return { f: 'update', value: { [key]: ++this.#lastValue } };
   }
 
-  #update(): Invocation {
+  #update(client: IdleClient): Invocation {
+    this.#longLived.noteWrite(client);
     const { random, options } = this.#context;
     const keys = random.shuffle(this.#keys).slice(0, random.integer(1, options['changes']!));
     const changes = keys.map((key) => [key, random.fraction() < 0.3 ? null : ++this.#lastValue]);
@@ -263,7 +285,6 @@ class WatchRun implements WorkloadRun {
       node: null,
       next: random.pick(Object.values(starts)),
       movedMs: nowMs(clock),
-      isWaiting: false,
     };
   }
 
@@ -279,7 +300,6 @@ class WatchRun implements WorkloadRun {
     if (watcher !== undefined) {
       const next = revisionAfter(watcher.next, responses);
       watcher.movedMs = next > watcher.next ? nowMs(this.#context.clock) : watcher.movedMs;
-      watcher.isWaiting = next === watcher.next && next <= this.#lastUnder(watcher.prefix);
       watcher.next = next;
       watcher.node = isCancelled(responses) ? null : watcher.node;
     }

@@ -1,3 +1,4 @@
+// @module-tag integration
 import { assert, describe, expect, it } from 'vitest';
 import { defineSystem, type LogClient, Refused, runChaos, type WatchClient } from '../../../src/index.ts';
 import { withDirectory } from '../../cli/command-line.ts';
@@ -6,7 +7,7 @@ import { withDirectory } from '../../cli/command-line.ts';
 type Visibility = (times: { nowMs: number; openedMs: number; writtenMs: number; lastWriteMs: number }) => boolean;
 
 /** Runs a store of one log for two seconds. It reports no progress to watchers. */
-async function run(workload: string, isVisible: Visibility, clients = { concurrency: 6 }) {
+async function run(workload: string, isVisible: Visibility, { concurrency = 6, hasOutage = false } = {}) {
   const entries: { position: number; key: string; value: number | null; writtenMs: number }[] = [];
   let nowMs = () => 0;
   const append = (key: string, value: number | null) =>
@@ -46,6 +47,17 @@ async function run(workload: string, isVisible: Visibility, clients = { concurre
     };
   };
 
+  /** In the outage, every call leaves its outcome unknown, which closes its client. */
+  const withOutage =
+    <Client extends object>(open: () => Client) =>
+    () =>
+      new Proxy(open(), {
+        get: (client, name) => {
+          const isDown = hasOutage && name in client && nowMs() >= 1000 && nowMs() < 1800;
+          return isDown ? () => Promise.reject(new Error('outage')) : Reflect.get(client, name);
+        },
+      });
+
   const system = defineSystem({
     name: 'one-log',
     port: 3000,
@@ -57,9 +69,9 @@ async function run(workload: string, isVisible: Visibility, clients = { concurre
       return clock.promise((ready) => server.serve({ host: '0.0.0.0', port: 3000 }, () => {}, ready));
     },
     status: async () => ({ isLeader: true }),
-    clients: { log, watch },
+    clients: { log: withOutage(log), watch: withOutage(watch) },
   });
-  const options = { backend: 'sim', nemesis: 'none', timeLimit: '2s', rate: 100, seed: 1, ...clients } as const;
+  const options = { backend: 'sim', nemesis: 'none', timeLimit: '2s', rate: 100, seed: 1, concurrency } as const;
   const { details } = await withDirectory((runsDir) => runChaos({ ...options, system, workload, runsDir }));
   assert('checkers' in details);
   return { ...details, kinds: [...new Set(details.anomalies.map(({ kind }) => kind))] };
@@ -90,8 +102,8 @@ describe.each(['log:keys=1', 'watch:changes=1'])('the open subscriptions of %s',
     expect(checkers['subscriptions']?.stats?.['reached']).toBeGreaterThan(0);
   });
 
-  it('do not recover if they fall silent', async () => {
-    const { kinds, anomalies } = await run(workload, (times) => !isOld(times));
+  it('do not recover if they fall silent in an outage that closes the busy clients', async () => {
+    const { kinds, anomalies } = await run(workload, (times) => !isOld(times), { hasOutage: true });
     expect(kinds).toEqual(['no-recovery']);
     expect(anomalies[0]?.sentence).toMatchSnapshot();
   });
