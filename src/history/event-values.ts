@@ -254,6 +254,8 @@ export const nodeLogs = v.object({
   failing: v.array(logMatch),
   /** For each kind of anomaly, the number of further matching lines. */
   unlisted: numbersByName,
+  /** The first line of each kind that only sounds like a failure. */
+  suspicious: v.optional(v.array(logMatch)),
 });
 export type NodeLogsValue = ValueOf<typeof nodeLogs>;
 

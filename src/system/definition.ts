@@ -156,11 +156,11 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly keepFiles?: RegExp;
   /**
-   * Patterns for lines of node output that make a run invalid. Common crash messages are recognized
-   * without a pattern.
+   * Patterns for lines of node output that make a run invalid. The crash reports of common runtimes
+   * are recognized without a pattern.
    */
   readonly failurePatterns?: readonly RegExp[];
-  /** Patterns for lines that look like crash messages but are harmless. */
+  /** Patterns for harmless lines, which then cause neither an anomaly nor a warning. */
   readonly ignorePatterns?: readonly RegExp[];
   /**
    * Patterns for the errors that the system may return without a fault, such as

@@ -115,7 +115,7 @@ describe('logs', () => {
   it('are searched for crashes and failed assertions', () => {
     const result = checkLogs([
       log('n1', 'listening', 'panic: runtime error: index out of range'),
-      log('n2', "thread 'main' panicked at src/main.rs:1", 'AssertionError: must hold'),
+      log('n2', "thread 'main' panicked at src/main.rs:1", 'Exception in thread "main" java.lang.AssertionError'),
     ]);
     expect(result).toMatchObject({
       valid: false,
@@ -134,7 +134,7 @@ describe('logs', () => {
   });
 
   it.each([
-    '{"level":"panic","ts":"2026-12-17T10:00:00Z","msg":"tocommit(11) is out of range [lastIndex(8)]"}',
+    'Terminating due to java.lang.OutOfMemoryError: Java heap space',
     'fatal error: concurrent map writes',
     'WARNING: DATA RACE',
     '=== REDIS BUG REPORT START: Cut & paste starting from here ===',
@@ -142,7 +142,7 @@ describe('logs', () => {
     '2026-12-17 10:00:00.000 UTC [42] PANIC:  could not write to file "pg_wal/xlogtemp.42": No space left on device',
     'TRAP: FailedAssertion("!(nblocks > 0)", File: "bufmgr.c", Line: 2010)',
     'TRAP: failed Assert("nblocks > 0"), File: "bufmgr.c", Line: 2010, PID: 42',
-    'WARNING:  page verification failed, calculated checksum 20919 but expected 15254',
+    "store: log.c:3: main: Assertion `n > 0' failed.",
     '==42==ERROR: AddressSanitizer: heap-use-after-free on address 0x602000000010',
     "terminate called after throwing an instance of 'std::runtime_error'",
     '261217 10:00:00 [ERROR] mysqld got signal 11 ;',

@@ -148,15 +148,21 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     }
   },
   secrets: async ({ probe }) => {
-    const outcome = await probe(`secrets: ['PRINT'], environment: () => ({ PRINT: 'INVARIANT of mine' })`);
+    const outcome = await probe(
+      `secrets: ['PRINT'], environment: () => ({ PRINT: 'INVARIANT of mine' }), failurePatterns: [/^INVARIANT/]`,
+    );
     expect(output(outcome, 'n1')).toContain('[redacted]');
     expect(output(outcome, 'n1') + outcome.stdout).not.toContain('of mine');
     // The line that fails the run is itself the secret.
-    expect(kinds(outcome)).toEqual(['assertion']);
+    expect(kinds(outcome)).toEqual(['failing-line']);
   },
   ignorePatterns: async (runner) => {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
-    expect(kinds(await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`))).toEqual(['assertion']);
+    const warning = expect.stringContaining('ignorePatterns');
+    expect((await fullRun(runner)).json.warnings).not.toContainEqual(warning);
+    const outcome = await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`);
+    expect(kinds(outcome)).toEqual([]);
+    expect(outcome.json.warnings).toContainEqual(warning);
   },
   kind: async ({ probe }) => {
     const failing = (kind: string) => probe(`environment: () => ({ FAIL: '503' }), kind: '${kind}'`);

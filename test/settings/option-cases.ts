@@ -69,7 +69,7 @@ const batchSizes = (outcome: Outcome) =>
 
 const isolatingLeaders = '--nemesis partition:shape=isolate-leader:every=3:for=2 --time-limit 6';
 const hanging = `environment: () => ({ HANG: 'later' })`;
-const failing = `environment: () => ({ PRINT: 'INVARIANT broken' })`;
+const failing = `environment: () => ({ PRINT: 'INVARIANT broken' }), failurePatterns: [/broken/]`;
 
 /** The options of `raft-chaos run`. A test compares these names with those that the command has. */
 export const optionCases: Readonly<Record<string, Case>> = {

@@ -1,6 +1,6 @@
 // Searches the nodes' logs for panics, failed assertions and corruption, which clients may never
 // notice. `searchLogs` finds the lines, a run records them, and `checkLogMatches` gives the
-// verdict.
+// verdict. Only crash reports and the user's patterns decide it. Other wording gives warnings.
 
 import { plural } from '../../base/format.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
@@ -28,80 +28,66 @@ export interface LogPattern {
 }
 
 /**
- * Patterns for messages that programs print when they crash. A program that is merely killed prints
- * none of them.
+ * The crash reports of runtimes and database servers, in their exact formats. A program that is
+ * merely killed prints none of them.
  */
 export const crashPatterns: readonly LogPattern[] = [
-  {
-    kind: 'crash',
-    pattern: anyOf(
-      String.raw`\bpanic(ked)?\b(:| at )`,
-      "^thread '.*' panicked",
-      String.raw`\bPANIC: `,
-      '"level":"d?panic"',
-    ),
-  },
-  { kind: 'crash', pattern: String.raw`\b(SIGSEGV|SIGABRT|SIGBUS|[Ss]egmentation fault|core dumped)\b` },
-  { kind: 'crash', pattern: anyOf(String.raw`^\s*(Uncaught|Unhandled) `, 'unhandledRejection', 'Unhandled exception') },
-  // Messages from Go, the JVM, C++, Redis and its forks, MariaDB and MySQL.
-  { kind: 'crash', pattern: anyOf('^fatal error: ', 'fatal error has been detected by the Java Runtime') },
-  {
-    kind: 'crash',
-    pattern: anyOf(String.raw`\bterminate called (after|without)`, String.raw`^libc\+\+abi: terminating`),
-  },
-  {
-    kind: 'crash',
-    pattern: anyOf(
-      String.raw`\bBUG REPORT START\b`,
-      String.raw`\bcrashed by signal\b`,
-      String.raw`\b(mysqld|mariadbd) got signal \d`,
-    ),
-  },
-  { kind: 'out-of-memory', pattern: anyOf('OutOfMemoryError', '[Oo]ut of memory', 'heap limit', 'std::bad_alloc') },
-  {
-    kind: 'assertion',
-    pattern: anyOf(String.raw`\bAssertion(Error| failed|Failed| failure)`, String.raw`\bassertion failed`, 'INVARIANT'),
-  },
-  // Messages from PostgreSQL (the wording changed in version 16) and MongoDB.
-  {
-    kind: 'assertion',
-    pattern: anyOf(String.raw`\bTRAP: (FailedAssertion|failed Assert)`, String.raw`\b[Ii]nvariant failure\b`),
-  },
-  { kind: 'memory-error', pattern: String.raw`\b(Address|Leak|Memory|Thread|UndefinedBehavior)Sanitizer:` },
-  {
-    kind: 'memory-error',
-    pattern: anyOf('stack smashing detected', 'double free or corruption', String.raw`(free|malloc)\(\): `),
-  },
-  { kind: 'data-race', pattern: '^WARNING: DATA RACE' },
+  // Go
+  { kind: 'crash', pattern: /^(panic|fatal error|SIGSEGV|SIGABRT|SIGBUS): / },
+  { kind: 'data-race', pattern: /^WARNING: DATA RACE$/ },
+  // Rust
+  { kind: 'crash', pattern: /^thread '.*' (\(\d+\) )?panicked at / },
+  // The JVM, .NET and Node.js
+  { kind: 'crash', pattern: /^# A fatal error has been detected by the Java Runtime|^Unhandled exception\. \S+: / },
+  { kind: 'assertion', pattern: /^Exception in thread ".*" java\.lang\.AssertionError/ },
+  { kind: 'out-of-memory', pattern: /^(Exception in thread ".*"|Terminating due to) java\.lang\.OutOfMemoryError/ },
+  { kind: 'out-of-memory', pattern: /^FATAL ERROR: .*Allocation failed - / },
+  // C and C++, and the shell that started them
+  { kind: 'crash', pattern: /^terminate called (after|without) |^libc\+\+abi: terminating/ },
+  { kind: 'crash', pattern: /^(.*: line \d+: +\d+ Segmentation fault|Segmentation fault( \(core dumped\))?$)/ },
+  { kind: 'assertion', pattern: /:\d+: .*: Assertion `.*' failed\.$/ },
+  { kind: 'memory-error', pattern: /^(==\d+==)?(ERROR|WARNING|SUMMARY): \w+Sanitizer: / },
+  { kind: 'memory-error', pattern: /^(\*\*\* stack smashing detected|double free or corruption|(free|malloc)\(\): )/ },
+  // PostgreSQL, Redis and its forks, MariaDB and MySQL
+  { kind: 'crash', pattern: /\bPANIC: {2}|\(PID \d+\) was terminated by signal (6|7|11): / },
+  { kind: 'assertion', pattern: /^TRAP: (FailedAssertion|failed Assert)/ },
+  { kind: 'crash', pattern: /=== \w+ BUG REPORT START| crashed by signal: \d|\b(mysqld|mariadbd) got signal \d+ ;/ },
+];
+
+/** Phrases that may report a failure, but also occur in settings, advice and handled errors. */
+export const suspiciousPatterns: readonly LogPattern[] = [
+  { kind: 'crash', pattern: /\bpanic(ked)?(:| at )|\bPANIC: |"level":"d?panic"/ },
+  { kind: 'crash', pattern: /\b(SIGSEGV|SIGABRT|SIGBUS|[Ss]egmentation fault|core dumped)\b/ },
+  { kind: 'crash', pattern: /^\s*(Uncaught|Unhandled) |unhandledRejection|Unhandled exception/ },
+  { kind: 'out-of-memory', pattern: /OutOfMemoryError|[Oo]ut of memory|heap limit|std::bad_alloc/ },
+  { kind: 'assertion', pattern: /\bAssertion(Error|Failed)|\b([Aa]ssertion|[Ii]nvariant) fail(ed|ure)|INVARIANT/ },
   {
     kind: 'corruption',
-    pattern: anyOf(String.raw`\b(data|log|WAL|snapshot) (is )?corrupt(ed)?\b`, '[Cc]hecksum mismatch'),
+    pattern: /\b(data|log|WAL|snapshot) (is )?corrupt(ed)?\b|[Cc]hecksum mismatch|page verification failed/,
     // PostgreSQL prints this message whenever it is killed during recovery.
     except: 'This probably means that some data is corrupted',
   },
-  { kind: 'corruption', pattern: String.raw`\bpage verification failed\b` },
 ];
-
-function anyOf(...alternatives: readonly string[]): string {
-  return alternatives.join('|');
-}
 
 const maxLineLength = 300;
 const maxListedPerKind = 10;
 
 /**
  * Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid.
+ * A match of one of the `suspiciousPatterns` is no failure.
  */
 export function searchLogs(
   logs: Iterable<NodeLog>,
   patterns: readonly LogPattern[],
   isHarmless: (line: string, node: string, kind: string) => boolean = () => false,
 ): NodeLogsValue {
-  const compiled = patterns.map(({ kind, pattern, except }) => ({
-    kind,
-    pattern: toRegExp(pattern),
-    except: except === undefined ? null : toRegExp(except),
+  const compiled = patterns.map((given) => ({
+    kind: given.kind,
+    pattern: toRegExp(given.pattern),
+    except: given.except === undefined ? null : toRegExp(given.except),
+    isFailure: !suspiciousPatterns.includes(given),
   }));
+  const suspicious = new Map<string, LogMatch>();
   const failing: LogMatch[] = [];
   const unlisted = new Map<string, number>();
   const total = { logs: 0, lines: 0 };
@@ -122,21 +108,26 @@ export function searchLogs(
         continue;
       }
 
-      const { kind } = match;
+      const { kind, isFailure } = match;
+      const entry = { kind, node, source, line: lineNumber, text: truncateLine(line.trim()) };
+      if (!isFailure) {
+        suspicious.set(kind, suspicious.get(kind) ?? entry);
+        continue;
+      }
       // One crash prints several matching lines, and repeats them after each restart.
       if (kind === 'crash' && failing.some((found) => found.kind === kind && found.node === node)) {
         continue;
       }
       const isListed = failing.filter((found) => found.kind === kind).length < maxListedPerKind;
       if (isListed) {
-        failing.push({ kind, node, source, line: lineNumber, text: truncateLine(line.trim()) });
+        failing.push(entry);
       } else {
         unlisted.set(kind, (unlisted.get(kind) ?? 0) + 1);
       }
     }
     total.lines += lineNumber;
   }
-  return { ...total, failing, unlisted: Object.fromEntries(unlisted) };
+  return { ...total, failing, unlisted: Object.fromEntries(unlisted), suspicious: [...suspicious.values()] };
 }
 
 /** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
@@ -162,6 +153,11 @@ export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValu
       ? 'no node has logged anything'
       : `no error patterns in ${plural(lines, 'line')} of ${plural(logs, 'log')}`;
   return { valid: true, reason, anomalies: [], stats };
+}
+
+export function logWarnings(suspicious: readonly LogMatch[] = []): string[] {
+  const remedy = 'if that is a failure, add it to failurePatterns; if not, to ignorePatterns';
+  return suspicious.map((match) => `${toAnomaly(match).sentence} (${remedy})`);
 }
 
 /** Rust prints the message of a panic on the next line. This appends such a line to its match. */

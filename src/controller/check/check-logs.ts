@@ -1,4 +1,4 @@
-import { crashPatterns, type NodeLog, searchLogs } from '../../checker/health/log-patterns.ts';
+import { crashPatterns, type NodeLog, searchLogs, suspiciousPatterns } from '../../checker/health/log-patterns.ts';
 import type { NodeLogsValue } from '../../history/event-values.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { isSupervised } from '../../system/dependencies.ts';
@@ -30,7 +30,7 @@ export function searchNodeLogs(
   // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a
   // failure. A simulation prints such lines itself, also for exits that a fault explains, and
   // records every other crash anyway.
-  const genericPatterns = crashPatterns.filter(
+  const genericPatterns = [...crashPatterns, ...suspiciousPatterns].filter(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );
 

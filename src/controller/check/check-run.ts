@@ -19,7 +19,7 @@ import { extractFaults } from '../../checker/health/faults.ts';
 import { checkFinalChecks } from '../../checker/health/final-checks.ts';
 import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
 import { checkHangs, waitWarnings } from '../../checker/health/hangs.ts';
-import { checkLogMatches } from '../../checker/health/log-patterns.ts';
+import { checkLogMatches, logWarnings } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
@@ -203,6 +203,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...(spec.unavailableFaults ?? []).map(describeUnavailable),
     ...uncheckedRules(history),
     ...restartWarnings(history),
+    ...logWarnings(lastEvent(history, 'node-logs')?.value.suspicious),
     ...damageWarnings(history),
     ...waitWarnings(history),
     ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),

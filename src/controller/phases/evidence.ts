@@ -44,7 +44,7 @@ export async function collectEvidence(run: Run): Promise<void> {
 }
 
 /**
- * Searches the output of simulated nodes. Records nothing unless a line shows a failure, so that
+ * Searches the output of simulated nodes. Records nothing unless a line matches a pattern, so that
  * mere logging does not change a history.
  */
 function recordFailingLogLines({ cluster, damagedNodes, record }: Run): void {
@@ -54,7 +54,7 @@ function recordFailingLogLines({ cluster, damagedNodes, record }: Run): void {
     lines: cluster.inspector?.output(node).split('\n') ?? [],
   }));
   const matches = searchNodeLogs(logs, cluster.system, damagedNodes, { isSimulated: true });
-  if (matches.failing.length > 0) {
+  if (matches.failing.length > 0 || matches.suspicious?.length) {
     const subject = null; // The event is about no node in particular.
     recordEvent(record, 'node-logs', matches, subject);
   }

@@ -12,6 +12,24 @@ it('ignores a crash that is a reaction to an injected disk fault', () => {
   const logs = ['n1', 'n2'].map((node) => ({ node, source: 'stderr.log', lines }));
   const { failing } = searchNodeLogs(logs, {}, tally.damagedNodes);
   expect(failing.map(({ node, kind }) => `${node} ${kind}`)).toEqual(['n1 data-race', 'n2 crash', 'n2 data-race']);
-  const segfault = { node: 'n1', source: 'stderr.log', lines: ['was terminated by signal 11: Segmentation fault'] };
+  const segfault = {
+    node: 'n1',
+    source: 'stderr.log',
+    lines: ['server process (PID 42) was terminated by signal 11: Segmentation fault'],
+  };
   expect(searchNodeLogs([segfault], {}, tally.damagedNodes).failing).toHaveLength(1);
+});
+
+it.each([
+  'JVM arguments: -Xmx1g -XX:+ExitOnOutOfMemoryError',
+  'installed a handler for SIGSEGV',
+  'recovered from panic: bad request',
+  'checksum mismatch in the last record, truncating',
+  'INVARIANT checks are on',
+])('leaves it to the user whether this is a failure: %s', (text) => {
+  const search = (system: object) =>
+    searchNodeLogs([{ node: 'n1', source: 'stdout.log', lines: [text, text] }], system, new Set());
+  expect(search({})).toMatchObject({ failing: [], suspicious: [{ text, line: 1 }] });
+  expect(search({ ignorePatterns: [/./] })).toMatchObject({ failing: [], suspicious: [] });
+  expect(search({ failurePatterns: [/./] })).toMatchObject({ failing: [{ text }, { text }], suspicious: [] });
 });
