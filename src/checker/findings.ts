@@ -104,6 +104,7 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   diverged: ['divergence of replicas', 'divergences of replicas'],
   'final-check': ['final check failed', 'final checks failed'],
   hang: ['request or job never ended', 'requests or jobs never ended'],
+  'corrupt-result': ['operation returned corrupt data', 'operations returned corrupt data'],
   'wrong-total': ['read had a wrong total', 'reads had a wrong total'],
   'wrong-balance': ['read had wrong balances', 'reads had wrong balances'],
   'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],

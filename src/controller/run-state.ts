@@ -12,6 +12,7 @@ import type { NewOperation, Operation, RecordOperation } from '../history/operat
 import { TraitTable } from '../history/operation-traits.ts';
 import { StepFeed } from '../nemesis/steps.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
+import { WorkingOperations } from '../workload/client-bugs.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
@@ -61,6 +62,7 @@ export class Run {
   /** Crashes and rule violations during startup wait here. Null once the history has begun. */
   #earlyOperations: NewOperation[] | null = [];
   #offsets: ClockOffsets | undefined;
+  readonly #working = new WorkingOperations();
   #hasWorkloadFailed = false;
   #rejectWorkload: (error: ChaosError) => void = () => {};
   readonly #cleanups: (() => Promise<void>)[] = [];
@@ -210,6 +212,7 @@ export class Run {
       node,
       timeoutMs,
       requests,
+      working: this.#working,
       lostMs: () => this.machine.lostMs,
       open: () => clientFactory(testedNode, plan),
       isStarting: () => startingClients.has(testedNode),

@@ -1,6 +1,8 @@
 import { isUserCode, parseStack } from '../base/subprocess/call-stack.ts';
+import { corruptResultCode } from '../checker/corrupt-results.ts';
 import type { OperationError } from '../history/operation.ts';
-import type { Completion } from '../system/tested-node.ts';
+import type { Completion, Invocation } from '../system/tested-node.ts';
+import { wrongResultCode } from './results.ts';
 
 /**
  * The error code of an operation whose client threw a ReferenceError or TypeError in its own code.
@@ -33,8 +35,49 @@ export function detectClientBug(thrown: unknown): OperationError | null {
 }
 
 /**
+ * The kinds of operation for which the clients of a run have worked. If one of those later gets a
+ * response that it cannot handle, the system has changed, and the client is not to blame.
+ */
+export class WorkingOperations {
+  readonly #succeeded = new Set<string>();
+  readonly #returnedData = new Set<string>();
+
+  /** Takes every completion, and returns it with the error code that says who is at fault. */
+  attribute({ f, value }: Invocation, completion: Completion): Completion {
+    const { type, error } = completion;
+    if (type === 'ok' && !this.#returnedData.has(f)) {
+      this.#succeeded.add(f);
+      // An empty result proves little: a client that returns "5" for 5 gets null and [] right.
+      const requested = leavesOf(value);
+      const isData = (leaf: unknown): boolean => Boolean(leaf) && !requested.includes(leaf);
+      if (completion.value === undefined || leavesOf(completion.value).some(isData)) {
+        this.#returnedData.add(f);
+      }
+    }
+    if (error?.code === wrongResultCode && this.#returnedData.has(f)) {
+      return { ...completion, error: { ...error, code: corruptResultCode } };
+    }
+    if (error?.code === clientBugCode && this.#succeeded.has(f) && !isReferenceError(error)) {
+      return { ...completion, error: { ...error, code: 'client-error' } };
+    }
+    return completion;
+  }
+}
+
+/** The limit on the depth ends the cycles that a user's value may have. */
+function leavesOf(value: unknown, maxDepth = 6): unknown[] {
+  const isNested = typeof value === 'object' && value !== null && maxDepth > 0;
+  return isNested ? Object.values(value).flatMap((part) => leavesOf(part, maxDepth - 1)) : [value];
+}
+
+/** No response can cause such an error. */
+function isReferenceError({ message }: OperationError): boolean {
+  return message.startsWith('ReferenceError');
+}
+
+/**
  * An unexpected response during a fault can cause a TypeError. It counts as a client bug only after
- * an operation throws this many and never succeeds.
+ * an operation throws this many before its first success.
  */
 const maxTypeErrors = 5;
 
@@ -43,19 +86,14 @@ const maxTypeErrors = 5;
  * the client.
  */
 export function clientBugDetector(): (f: string, completion: Completion) => boolean {
-  const succeeded = new Set<string>();
   const errorCounts = new Map<string, number>();
-  return (f, { type, error }) => {
-    if (type === 'ok') {
-      succeeded.add(f);
-    }
+  return (f, { error }) => {
     if (error?.code !== clientBugCode) {
       return false;
     }
 
     const count = (errorCounts.get(f) ?? 0) + 1;
     errorCounts.set(f, count);
-    const alwaysFails = count >= maxTypeErrors && !succeeded.has(f);
-    return alwaysFails || error.message.startsWith('ReferenceError');
+    return count >= maxTypeErrors || isReferenceError(error);
   };
 }

@@ -3,8 +3,7 @@ import { foundText, isBoolean, isNumber, isNumbers, isRecord, isText, isTexts } 
 
 /**
  * The error code used when a client returns a result of the wrong type. This error aborts the run.
- * It points to a bug in the client code, so any verdict would say nothing about the system under
- * test.
+ * It points to a bug in the client code, unless that has worked before (`WorkingOperations`).
  */
 export const wrongResultCode = 'wrong-result';
 

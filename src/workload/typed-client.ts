@@ -6,7 +6,7 @@ import type { OperationError } from '../history/operation.ts';
 import { notSentCode } from '../history/operation-traits.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest, leaderHintOf } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';
-import { detectClientBug } from './client-bugs.ts';
+import { detectClientBug, type WorkingOperations } from './client-bugs.ts';
 import { VersionedResult } from './versioned-results.ts';
 import type { Workload } from './workload.ts';
 
@@ -30,6 +30,8 @@ export interface TypedClientDeps {
    * before each operation.
    */
   readonly requests?: LoggedRequest[];
+  /** Shared by all clients of a run. */
+  readonly working?: WorkingOperations;
 }
 
 /**
@@ -76,7 +78,7 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
         if (!isSettled) {
           isSettled = true;
           timer.cancel();
-          done(completion, leaderHint);
+          done(deps.working?.attribute(invocation, completion) ?? completion, leaderHint);
         }
       };
       const timer = startTimeout(deps, spentMs, () => {

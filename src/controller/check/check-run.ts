@@ -6,6 +6,7 @@ import { formatElapsed, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import type { Checker } from '../../checker/compose.ts';
+import { checkCorruptResults } from '../../checker/corrupt-results.ts';
 import {
   type CrashOrigins,
   checkCrashes,
@@ -60,12 +61,14 @@ export function checkRun(
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(spec));
   const service = checkService(spec, history, machine, serverErrors);
+  const corruptResults = checkCorruptResults(history);
 
   // Every output lists the checks in this order, so causes come before their consequences.
   const checkers = {
     ...interruptionCheckers(spec, history),
     ...malformedEventCheckers(history),
     ...protocolCheckers(spec, history),
+    ...(corruptResults && { results: () => corruptResults }),
     ...correctnessCheckers(spec, workloadOptions),
     ...healthCheckers(spec, history, machine, crashOrigins),
     ...service.checkers,
