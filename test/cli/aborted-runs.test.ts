@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';
 import { needsPostgres, needsSimulatedRedis } from '../support/needs.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
-import { run, start } from './command-line.ts';
+import { run, start, withDirectory } from './command-line.ts';
 
 const shortTimeout = { RAFT_CHAOS_YIELD_TIMEOUT: '0.5' };
 const onRequest = (code: string) => ({ 'server.cjs': serverOf(`const extra = (n) => { if (n === 5) { ${code} } };`) });
@@ -128,4 +128,19 @@ describe('a run that spins', { tags: 'slow' }, () => {
       const result = runChaos({ system: join(folder, 'system.ts'), backend: 'sim', runsDir: join(folder, 'runs') });
       await expect(result).rejects.toMatchObject({ code: 'did-not-yield' }).finally(vi.unstubAllEnvs);
     }));
+});
+
+it('names the built-in node that allocates in an endless loop, and the line', { tags: 'slow' }, () => {
+  // The leader then replies to the same request for ever.
+  const mutation = `import { Sequence } from '${new URL('../../dist/raft/protocol/sequence.js', import.meta.url)}';
+    Sequence.prototype.dropBefore = function () { return this; };`;
+  const environment = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(mutation)}` };
+  return withDirectory(async (directory) => {
+    const { status, stdout } = await run(
+      ['run', '--backend', 'sim', '--seeds', '2', '--seed', '1', '--runs-dir', directory],
+      environment,
+    );
+    expect(stdout).toMatch(/UNKNOWN +seed \d: n\d .*commitment\.js:\d+/s);
+    expect(status).toBe(2);
+  });
 });

@@ -17,6 +17,7 @@ import { callStack, isUserCode } from './call-stack.ts';
 export const slots = { heartbeats: 0, watchedCalls: 1, openInspectors: 2 } as const;
 
 const heartbeatIntervalMs = 50;
+const maxLibraryFrames = 3;
 
 export interface WatchdogData {
   /** Counters that both threads share, indexed by `slots`. */
@@ -68,6 +69,10 @@ export function yieldTimeoutMs(): number {
 
 export const yieldRemedy =
   'Look for an endless loop, query or script. In a simulation, time stands still until the code yields. If the computation is just slow, raise RAFT_CHAOS_YIELD_TIMEOUT.';
+
+export function hasWatchdog(): boolean {
+  return config !== null;
+}
 
 /** Starts the watchdog of this thread, unless it is running. */
 export function startWatchdog(parentFd: number | null): void {
@@ -176,12 +181,15 @@ export function reportAbort({ code, message, remedy }: AbortedError, parentFd: n
 function activity(): Activity {
   const frames = callStack(activity, 200);
   const userFrames = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));
-  const [innermost] = userFrames;
+  const node = nodeLocators.map((locate) => locate()).find((name) => name !== undefined);
   const projectFrame = userFrames.find((frame) => !frame.includes(normalize('/node_modules/')));
-  const caller = projectFrame === undefined || projectFrame === innermost ? '' : `, called from ${projectFrame}`;
+  // A node may be inside the Raft library, where the innermost frames are often mere helpers.
+  const isInLibrary = node !== undefined && userFrames.length === 0;
+  const shown = isInLibrary ? frames.filter(isAbsolute).slice(0, maxLibraryFrames) : [userFrames[0], projectFrame];
+  const location = [...new Set(shown)].filter((frame) => frame !== undefined).join(', called from ');
   return {
-    actor: nodeLocators.map((locate) => locate()).find((name) => name !== undefined) ?? 'a module of the test',
-    location: innermost === undefined ? '' : ` at ${innermost}${caller}`,
+    actor: node ?? 'a module of the test',
+    location: location === '' ? '' : ` at ${location}`,
     isCompiling: frames.some((frame) => frame.includes(normalize('/jiti/dist/babel.'))),
   };
 }

@@ -1,6 +1,11 @@
 import { assert } from '../../base/assert.ts';
 import type { EventWrapper } from '../../base/ports/event-loop.ts';
+import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
 import { SimulatorError } from './invariant.ts';
+
+/** The name of the process whose event is being called directly, for the watchdog. */
+let running: string | undefined;
+addNodeLocator(() => running);
 
 /** The clock operations that a process depends on. */
 interface Scheduler {
@@ -143,6 +148,9 @@ export class VirtualProcess {
       this.#clock.soon(() => (this.alive ? enter(action) : null));
       return;
     }
+    const caller = running;
+    running = this.name;
+    heartbeat();
     try {
       action();
     } catch (error) {
@@ -153,6 +161,8 @@ export class VirtualProcess {
       if (this.alive) {
         this.#onUncaught(error);
       }
+    } finally {
+      running = caller;
     }
   }
 }
