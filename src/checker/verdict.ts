@@ -283,7 +283,7 @@ export interface Results {
   /** Absent if the run played none. */
   readonly hardCases?: readonly HardCaseRecord[] | undefined;
   readonly outages: readonly Outage[];
-  /** The clients' errors, explained or not, the most frequent first. Absent for the built-in node. */
+  /** All errors of clients, the most frequent first. Absent for the built-in node. */
   readonly errors?: readonly ErrorGroup[] | undefined;
   /**
    * Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the

@@ -37,7 +37,7 @@ it.each([0, 1001, 2 ** 32 - 14])("has all of a service's scenarios in the 14 see
 });
 
 it('gives a replicated system the dense faults that it survives, and a lone node none', () => {
-  const system = systemWith({ survives: ['pause:target=minority', 'kill:target=minority'] });
+  const system = systemWith({ kind: 'replicated', survives: ['pause:target=minority', 'kill:target=minority'] });
   const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'dense');
   expect(dense).not.toEqual([]);
   for (const spec of dense) {
