@@ -146,7 +146,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
       [
         ...captured(
           sourceOf('controller/check/check-run.ts'),
-          /(\w+): (?:check|aroundFinalRestart|\(\) =>|\(operations)/g,
+          /(\w+): (?:check|atEachFinalState|\(\) =>|\(operations)/g,
         ),
         ...captured(sourceOf('controller/check/check-run.ts'), /checkers\['(\w+)'\] =/g),
         ...captured(sourceOf('controller/check/check-service.ts'), /(\w+): \(\) =>/g),

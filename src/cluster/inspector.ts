@@ -1,3 +1,4 @@
+import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { ShutdownValue } from '../history/event-values.ts';
 import type { NodeStatus } from '../system/node-status.ts';
@@ -31,6 +32,8 @@ export interface Inspector {
   trace(node: string): string;
   /** Makes the programs add to their traces what they still wait for. */
   endTraces(): void;
+  /** Returns the 5xx responses of each node, with their times since `originNs`. */
+  serverErrors(originNs: number): ServerErrors;
   /** Returns a service's unanswered requests and running cron jobs. */
   pendingWork(): readonly PendingWork[];
   /** Describes a half-open connection that may block a node. */

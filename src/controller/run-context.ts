@@ -41,6 +41,7 @@ export type Phase =
   | 'recovering'
   | 'quiet time'
   | 'final reads'
+  | 'closing load'
   | 'final restart'
   | 'collecting logs'
   | 'checking';

@@ -19,6 +19,7 @@ import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
 import { clientOpener } from '../workload/workloads.ts';
 import { Bursts } from './clients/bursts.ts';
 import { Clients, type ClientsDeps } from './clients/clients.ts';
+import { CallMonitor } from './monitors/call-monitor.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
 import { DamageMonitor } from './monitors/damage-monitor.ts';
 import { createFailoverTest } from './monitors/failover-monitor.ts';
@@ -48,11 +49,14 @@ export class Run {
   readonly machine: LoadMonitor;
   readonly crashes: CrashMonitor;
   readonly successes: SuccessMonitor;
+  readonly calls: CallMonitor;
   readonly steps: StepFeed;
   readonly replicas: ReplicaMonitor;
   readonly writes: ReturnType<typeof createWriteMonitor>;
   /** Undefined for systems that state no failover time. */
   readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
+  /** For each key that failed in the closing phase, how many more operations it must serve. */
+  readonly failingKeys = new Map<string, number>();
   readonly #damage = new DamageMonitor();
   /**
    * The history so far, without times. It is kept only if checkers must measure convergence.
@@ -82,6 +86,7 @@ export class Run {
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
     this.successes = new SuccessMonitor(this.traits);
+    this.calls = new CallMonitor(cluster.clock, this.traits);
     this.steps = new StepFeed(cluster);
     this.replicas = new ReplicaMonitor(cluster, this.record);
     this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs, this.traits);
@@ -131,6 +136,7 @@ export class Run {
     this.failoverTest?.observe(operation);
     this.writes.observe(operation);
     this.successes.observe(operation);
+    this.calls.observe(operation);
     this.context.record(operation);
   };
 
@@ -172,6 +178,7 @@ export class Run {
       random,
       options: { ...workloadDefinition.options, ...options.workload.options },
       optionalGuarantees: options.system.optionalGuarantees,
+      isKeyFailing: (key: string) => (this.failingKeys.get(key) ?? 0) > 0,
     };
     return guardedRun(workloadDefinition, environment, (error) => {
       this.#hasWorkloadFailed = true;

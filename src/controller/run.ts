@@ -5,7 +5,7 @@
 // `await` can change it, which `test/controller/stored-runs.test.ts` detects.
 
 import { collectEvidence } from './phases/evidence.ts';
-import { readFinalState, recover, restartAndReadAgain } from './phases/finish.ts';
+import { closeAndReadAgain, readFinalState, recover, restartAndReadAgain } from './phases/finish.ts';
 import { awaitPendingWork } from './phases/hangs.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
@@ -33,9 +33,12 @@ export async function executeRun(context: RunContext): Promise<void> {
     await applyLoadAndFaults(run);
 
     // A shrunk run ends as early as its failure allows.
-    if (run.ending.kind !== 'cut-off') {
+    if (run.ending.kind === 'recovery') {
+      await recover(run);
+    } else if (run.ending.kind !== 'cut-off') {
       const recoveredNodes = await recover(run);
-      const isComplete = await readFinalState(run, recoveredNodes);
+      const state = await readFinalState(run, recoveredNodes);
+      const isComplete = await closeAndReadAgain(run, recoveredNodes, state);
       // An incomplete run has failed already, and a restart would end what hangs.
       const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
       const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));

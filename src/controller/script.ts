@@ -36,11 +36,11 @@ export interface ScriptedOperation {
  * - `recovery`: once all faults are healed and every node has served a client.
  * - `reads`: once all faults are healed and the final reads are done. `readIndexes` lists the reads
  *   to perform, or is null for all of them.
- * - `whole`: after recovery, the final reads and the final restart, if there is one, like any
- *   unscripted run.
+ * - `without-closing`: like `whole`, but without the closing phase.
+ * - `whole`: after all phases, like any unscripted run.
  */
 export type ScriptEnding =
-  | { readonly kind: 'cut-off' | 'recovery' | 'whole' }
+  | { readonly kind: 'cut-off' | 'recovery' | 'without-closing' | 'whole' }
   | { readonly kind: 'reads'; readonly readIndexes: readonly number[] | null };
 
 export const fullEnding: ScriptEnding = { kind: 'whole' };
@@ -65,7 +65,7 @@ export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
     }),
   ),
   ending: v.variant('kind', [
-    v.object({ kind: v.picklist(['cut-off', 'recovery', 'whole']) }),
+    v.object({ kind: v.picklist(['cut-off', 'recovery', 'without-closing', 'whole']) }),
     v.object({ kind: v.literal('reads'), readIndexes: v.nullable(v.array(count)) }),
   ]),
 });

@@ -35,7 +35,7 @@ export function createSimulation(
 
   // A generous limit on virtual time, which only ends a run that would never finish.
   const convergenceMs = maxConvergenceTimeouts * backgroundTimeoutMsOf(options);
-  const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + 2 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
+  const timeoutMs = 2 * timeLimitMs + 20 * recoveryTimeoutMs + 3 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
 
   return new SimCluster({
     runId: 'simulation',

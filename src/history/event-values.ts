@@ -180,6 +180,43 @@ export const recovery = v.object({
 });
 export type RecoveryValue = ValueOf<typeof recovery>;
 
+const failingOperation = v.object({
+  node: v.string(),
+  f: v.string(),
+  /** Present if the failures all had this key, while operations on others were served. */
+  key: v.optional(v.string()),
+  failed: v.number(),
+  attempted: v.number(),
+  /** The last error. */
+  code: v.string(),
+  message: v.string(),
+});
+/** A kind of operation that a node still failed when its time to recover was over. */
+export type FailingOperation = ValueOf<typeof failingOperation>;
+
+export const unread = v.object({
+  durationNs: v.number(),
+  /** Empty if the reads only ran out of time. */
+  failing: v.array(failingOperation),
+});
+
+export const closing = v.object({
+  durationNs: v.number(),
+  /** Empty if there was a window without failures, or the phase was cut short. */
+  failing: v.array(failingOperation),
+  window: v.nullable(
+    v.object({
+      served: v.number(),
+      /** Present if operations had to be sent one at a time, and for `light` also slowly. */
+      pace: v.optional(v.picklist(['serial', 'light'])),
+      /** The nodes that served nothing in the window, and the kinds that no longer succeeded. */
+      untestedNodes: strings,
+      untestedKinds: strings,
+    }),
+  ),
+});
+export type ClosingValue = ValueOf<typeof closing>;
+
 export const nodeConnection = v.object({
   from: v.string(),
   /** The name of a node, or the name or address of another machine. */

@@ -49,6 +49,8 @@ const eventSchemas = {
   connections: v.array(values.nodeConnection),
   /** Spans final reads that are repeated until the replicas agree. */
   convergence: values.convergenceOutcome,
+  /** Some final reads never succeeded. */
+  unread: values.unread,
   /** The wait for the nodes' commit indexes ended before all had caught up. */
   'commit-lag': values.commitLag,
   /** Two digests of the applied state differ at the same index. */
@@ -59,12 +61,12 @@ const eventSchemas = {
   'final-checks': v.array(values.finalCheckOutcome),
   /** The end of the wait for open subscriptions to deliver a last write. */
   subscriptions: values.subscriptions,
+  /** Spans more load, until there is a window without failures. More final reads follow. */
+  closing: values.closing,
   /** Requests or cron jobs did not end, in a long wait after the final reads. */
   hangs: v.object({ waitedMs: v.number(), hangs: v.array(values.hang) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
   'final-restart': v.array(v.string()),
-  /** Some reads after the final restart never succeeded. */
-  'unread-after-restart': noValue,
   /** Warnings about what the run skipped, because the cluster does not support it. */
   'not-tried': v.array(v.string()),
   /** The nodes' logs were searched for lines that show a failure. */
@@ -105,6 +107,11 @@ export function recordEvent<Name extends EventName>(
 /** Whether an operation is the beginning or the end of the event `name`. */
 export function isEvent({ process, f }: NewOperation, name: EventName): boolean {
   return process === 'nemesis' && f === name;
+}
+
+/** Whether an operation belongs to an event that final reads follow. */
+export function precedesFinalReads(operation: NewOperation): boolean {
+  return isEvent(operation, 'recovery') || isEvent(operation, 'closing');
 }
 
 /** Whether an operation is the beginning of the event `name`. */

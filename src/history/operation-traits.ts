@@ -85,6 +85,16 @@ export class TraitTable {
     return access === 'read';
   }
 
+  /** The keys or partitions that an operation names. */
+  keysOf(operation: Pick<Operation, 'f' | 'key' | 'value'>): string[] {
+    const { key, value } = operation;
+    if (key !== undefined) {
+      return [String(key)];
+    }
+    const steps = this.of(operation).access === 'transaction' && Array.isArray(value) ? value : [];
+    return steps.filter(Array.isArray).map((step) => String(step[1]));
+  }
+
   /** Whether a success shows that the cluster accepts writes. */
   isClusterWrite(operation: Pick<Operation, 'f' | 'value'>): boolean {
     return !this.isRead(operation) && !this.isLocal(operation);

@@ -26,7 +26,8 @@ export async function finishWorkload(
 }
 
 /**
- * Retries each read until it succeeds or the deadline passes. Resolves to whether all succeeded.
+ * Retries each read until it succeeds, or one fails after the deadline. Resolves to whether all
+ * succeeded.
  */
 export async function readAll(
   reads: readonly FinalRead[],
@@ -40,10 +41,10 @@ export async function readAll(
   while (remaining.length > 0) {
     const failed: FinalRead[] = [];
     for (const read of remaining) {
-      if (deadline.isExpired()) {
+      const { type, error } = await perform(read.node, read.invocation);
+      if (type !== 'ok' && deadline.isExpired()) {
         return false;
       }
-      const { type, error } = await perform(read.node, read.invocation);
       if (type !== 'ok') {
         failed.push(read);
         onWait?.(`a read on ${read.node} to succeed${error === undefined ? '' : ` (${error.message})`}`);

@@ -32,10 +32,11 @@ export function perKey(
 ): WorkloadRun {
   const runs = new Map<string, KeyRun>();
   const finishedKeys = new Set<string>();
+  let finalKeys: readonly string[] = [];
   const keys = new Keys(
     context,
     activeKeys,
-    ({ name, useCount }) => useCount >= operationsPerKey || finishedKeys.has(name),
+    ({ name, useCount }) => (useCount >= operationsPerKey && !context.isKeyFailing?.(name)) || finishedKeys.has(name),
   );
   const runFor = (key: string): KeyRun => getOrCreate(runs, key, () => start(key));
 
@@ -57,6 +58,11 @@ export function perKey(
   const run: WorkloadRun = {
     next: (client) => generate(client, 'next'),
     probe: (node) => {
+      // The probes after a final restart get new keys, or they would overwrite the evidence of a
+      // lost write.
+      for (const key of finalKeys) {
+        finishedKeys.add(key);
+      }
       const { name } = keys.pick();
       return withKey(runFor(name).probe(node), name);
     },
@@ -67,13 +73,7 @@ export function perKey(
     // checks that the value persists.
     finalReads: (nodes) => {
       const inUse = keys.activeNames;
-      // The probes after a final restart get new keys, or they would overwrite the evidence of a
-      // lost write.
-      if (!readsAllNodes) {
-        for (const key of inUse) {
-          finishedKeys.add(key);
-        }
-      }
+      finalKeys = readsAllNodes ? [] : inUse;
 
       return keys.names.flatMap((key, index) => {
         const pair = [index, index + 1].map((position) => present(nodes[position % nodes.length], 'a node'));

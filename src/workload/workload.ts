@@ -5,7 +5,8 @@
 // 2. Under load, `next` generates operations, `operations` performs them, and `completed` sees
 //    results.
 // 3. After the faults are healed, `probe` tests for recovery. Then come `settle` and `finalReads`.
-// 4. The `checkers` get the history. They cannot see the `WorkloadRun`, so a stored run can be
+// 4. The closing phase repeats step 2 without faults, and then `settle` and `finalReads`.
+// 5. The `checkers` get the history. They cannot see the `WorkloadRun`, so a stored run can be
 //    checked again.
 
 import type { Clock, Deadline } from '../base/ports/clock.ts';
@@ -109,6 +110,11 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
   readonly random: Random;
   /** The values of the workload's options, including defaults. */
   readonly options: WorkloadOptions;
+  /**
+   * Whether an operation on a key has just failed in the closing phase. A workload that replaces
+   * its keys should keep such a key, or it would hide that the key stays broken.
+   */
+  readonly isKeyFailing?: (key: string) => boolean;
 }
 
 /** The state of a workload during one run. */

@@ -13,7 +13,7 @@
 
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
-import { isEvent } from '../../history/events.ts';
+import { precedesFinalReads } from '../../history/events.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
 import { IntList } from '../int-list.ts';
 import { parseRevision, type Revision } from '../revision.ts';
@@ -176,7 +176,7 @@ class TransactionReader {
       this.#recorded[position] = operation.recorded;
     }
     if (process === 'nemesis') {
-      if (isEvent(operation, 'recovery')) {
+      if (precedesFinalReads(operation)) {
         this.#finalReadsFrom = position;
       }
       return;

@@ -143,6 +143,13 @@ export function messagePattern({ kind, redactedMessage, invocation }: FailedRequ
   return pattern.replace(/^(.{150}).{10,}(.{80})$/, '$1…$2');
 }
 
+/** Users copy their `expectedErrors` from an anomaly or from a summary, so both forms match. */
+export function isExpected(failure: FailedRequest, patterns: readonly Pick<RegExp, 'source' | 'flags'>[]): boolean {
+  return patterns.some(({ source, flags }) =>
+    [failure.message, messagePattern(failure)].some((text) => new RegExp(source, flags).test(text)),
+  );
+}
+
 /** Groups failures by message and source line, the most frequent first. */
 export function groupErrors(failures: readonly FailedRequest[]): ErrorGroup[] {
   return mergeErrors(

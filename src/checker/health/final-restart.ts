@@ -1,9 +1,10 @@
-// After its final reads, a run may kill and restart all nodes and read again. That final restart
-// splits the history in two, and the system's guarantees must hold at the end of each part.
+// A run reads its final state up to three times: after the faults, after the closing phase, and
+// after a restart of all nodes. The system's guarantees must hold each time.
 
 import { isEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
+import type { Validity } from '../verdict.ts';
 
 const advice = "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.";
 
@@ -13,21 +14,25 @@ export function finalRestartIndex(history: readonly Operation[]): number {
 }
 
 /**
- * Makes a checker check the history up to the final restart too, because a restart may repair what
- * the first final reads found. Anomalies that only the whole history has say so. If
- * `isPrefixClosed`, a valid history has only valid prefixes, which saves the second check.
+ * Makes a checker check the history up to each round of final reads, because new writes or a
+ * restart may repair what an earlier round found. Anomalies that only the restart brings about say
+ * so. If `isPrefixClosed`, a valid history has only valid prefixes, which saves their checks.
  */
-export function aroundFinalRestart(checker: Checker, isPrefixClosed: boolean): Checker {
+export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Checker {
   return (history) => {
     const whole = checker(history);
-    const index = finalRestartIndex(history);
-    if (index < 0 || (isPrefixClosed && whole.valid !== false)) {
+    if (isPrefixClosed && whole.valid !== false) {
       return whole;
     }
 
-    const before = checker(history.slice(0, index));
-    if (before.valid !== true) {
-      return before.valid === 'unknown' && whole.valid === false ? whole : before;
+    const restartIndex = finalRestartIndex(history);
+    const earlier = [history.findIndex((operation) => isEvent(operation, 'closing')), restartIndex]
+      .filter((index) => index >= 0)
+      .map((index) => checker(history.slice(0, index)));
+    const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);
+    const decisive = firstThatIs(false) ?? firstThatIs('unknown') ?? whole;
+    if (decisive !== whole || restartIndex < 0 || earlier.at(-1)?.valid !== true) {
+      return decisive;
     }
 
     const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;

@@ -1,13 +1,15 @@
 // The liveness check after the faults. The controller probes every node and records a `recovery`
 // event. This file turns that into a verdict and, if it is invalid, into the likeliest reason.
 
+import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
-import { type HarnessEvent, isEvent, isEventStart, lastEvent } from '../../history/events.ts';
+import { type HarnessEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isUnsent } from '../../history/operation-traits.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
 import { type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
+import { checkClosing, declinedAdvice } from './closing.ts';
 import { extractFaults } from './faults.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import type { MachineLoad } from './machine.ts';
@@ -46,6 +48,11 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   if (value.unreplaced !== undefined) {
     const reason = `${value.unreplaced.node} could not be replaced: ${value.unreplaced.reason}`;
     return { valid: 'unknown', reason, anomalies: [], stats: statsOf(value) };
+  }
+
+  const closing = checkClosing(history, machine);
+  if (closing !== null) {
+    return { ...closing, stats: statsOf(value) };
   }
 
   // A node that declines every operation may be right to do so (as with "sold out"), or may be
@@ -129,7 +136,9 @@ function successfulRecovery(
   if (restartIndex < 0) {
     const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
     const subject = damageWarnings(history).length === 0 ? 'node' : 'undamaged node';
-    const reason = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}`;
+    const window = lastEvent(history, 'closing')?.value.window;
+    const served = window ? `, and then ${plural(window.served, 'operation')} in a row were served` : '';
+    const reason = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}${served}`;
     return {
       valid: true,
       reason,
@@ -141,9 +150,6 @@ function successfulRecovery(
 
   // This was the recovery from the final restart. The figures are those of the one before it.
   const before = checkRecovery(history.slice(0, restartIndex), machine);
-  if (before.valid === true && history.some((operation) => isEvent(operation, 'unread-after-restart'))) {
-    return { ...before, valid: 'unknown', reason: 'some reads never succeeded after the final restart of all nodes' };
-  }
   return {
     ...before,
     reason: `${before.reason}; after a final restart of all nodes, within ${slowestMs} ms of their start`,
@@ -191,12 +197,6 @@ function describeStartOfRecovery(history: readonly Operation[]): string {
   const isHealed = extractFaults(history).every(({ endTime }) => endTime !== undefined);
   return isHealed ? 'all faults were healed' : 'the last attempt to heal the faults';
 }
-
-/**
- * Advice for a client that throws `Refused` without an error code, which leaves it unclear whether
- * the system was down or declined normally.
- */
-const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 /**
  * Returns the longest time that any node took to respond, in milliseconds. Nodes that never

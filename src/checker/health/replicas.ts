@@ -17,7 +17,7 @@ export function checkReplicas(history: readonly Operation[]): CheckerResult | nu
   if (divergence !== undefined) {
     return reportDivergence(divergence, lastEvent(history, 'replicas')?.value.indexes ?? {});
   }
-  // There is one comparison before the final restart, and one after it.
+  // Each round of final reads has a comparison.
   const results = eventsOf(history, 'replicas').map(checkAtRest);
   const firstThatIs = (verdict: CheckerResult['valid']) => results.find(({ valid }) => valid === verdict);
   return firstThatIs(false) ?? firstThatIs('unknown') ?? results.at(-1) ?? null;

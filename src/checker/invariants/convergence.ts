@@ -6,9 +6,8 @@
 import { formatDuration } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
-import { isEvent, isEventEnd } from '../../history/events.ts';
+import { isEvent, isEventEnd, precedesFinalReads } from '../../history/events.ts';
 import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
-import { finalRestartIndex } from '../health/final-restart.ts';
 import { type Anomaly, type AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 
@@ -76,8 +75,8 @@ export class Convergence {
   ) {
     const wait = lastWait(history);
     const fromIndex = Math.min(recoveryIndex(history), wait?.start.index ?? Number.POSITIVE_INFINITY);
-    const restartIndex = finalRestartIndex(history);
-    const finals = reads.filter((read) => read.invocation.index > (isMarkedFinal(read) ? restartIndex : fromIndex));
+    const markedFromIndex = history.findLast(precedesFinalReads)?.index ?? -1;
+    const finals = reads.filter((read) => read.invocation.index > (isMarkedFinal(read) ? markedFromIndex : fromIndex));
     this.reads = finals.filter(isOk);
 
     // Reads are repeated through the node that was asked, whichever node answers them.
@@ -189,7 +188,7 @@ export class Convergence {
 }
 
 /**
- * Returns the run's wait for convergence, if any. A run waits again after its final restart, and
+ * Returns the run's wait for convergence, if any. A run waits in each round of final reads, and
  * only the last wait counts.
  */
 function lastWait(

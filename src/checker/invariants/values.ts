@@ -3,7 +3,7 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { stringify } from '../../base/stringify.ts';
-import { isEvent } from '../../history/events.ts';
+import { precedesFinalReads } from '../../history/events.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
 import { toValue, type Value } from '../elle/versions.ts';
 import { truncateMiddle } from '../linearizability/values.ts';
@@ -97,7 +97,7 @@ export function initialElements(initial: unknown): readonly unknown[] {
  * recovery was recorded. Only final reads come after this index.
  */
 export function recoveryIndex(history: readonly Operation[]): number {
-  const recovery = history.findLast((operation) => isEvent(operation, 'recovery'));
+  const recovery = history.findLast(precedesFinalReads);
   return recovery?.index ?? Number.POSITIVE_INFINITY;
 }
 

@@ -7,6 +7,7 @@ import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
+import { closingWarnings } from '../../checker/health/closing.ts';
 import {
   type CrashOrigins,
   checkCrashes,
@@ -18,7 +19,7 @@ import type { ServerErrors } from '../../checker/health/failed-requests.ts';
 import { coverageWarnings, notTried, skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
 import { checkFinalChecks } from '../../checker/health/final-checks.ts';
-import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
+import { atEachFinalState } from '../../checker/health/final-restart.ts';
 import { checkHangs, waitWarnings } from '../../checker/health/hangs.ts';
 import { checkLogMatches, logWarnings } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
@@ -121,7 +122,7 @@ function correctnessCheckers(spec: RunSpec, { workload, ...limits }: CheckRunOpt
   rejectUnusedLimits(definition, limits);
   const checkers = workloadCheckers(definition, { timeMs: spec.checkTimeoutMs, ...limits }, spec.system);
   return Object.fromEntries(
-    Object.entries(checkers).map(([name, check]) => [name, aroundFinalRestart(check, name === 'linearizability')]),
+    Object.entries(checkers).map(([name, check]) => [name, atEachFinalState(check, name === 'linearizability')]),
   );
 }
 
@@ -134,9 +135,9 @@ function healthCheckers(
   const crashes: Checker = (operations) => checkCrashes(operations, crashOrigins);
   const recovery: Checker = (operations) => unlessKilledExternally(checkRecovery(operations, machine), history);
   return {
-    crashes: aroundFinalRestart(crashes, true),
+    crashes: atEachFinalState(crashes, true),
     progress: () => checkRunProgress(spec, history, machine),
-    recovery: aroundFinalRestart(recovery, true),
+    recovery: atEachFinalState(recovery, true),
   };
 }
 
@@ -159,10 +160,10 @@ function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checker
 
   const checkers: Record<string, Checker> = {};
   if (hasFinalChecks(spec)) {
-    checkers['finalChecks'] = aroundFinalRestart(checkFinalChecks, false);
+    checkers['finalChecks'] = atEachFinalState(checkFinalChecks, false);
   }
   if (lastEvent(history, 'subscriptions') !== undefined) {
-    checkers['subscriptions'] = aroundFinalRestart(checkSubscriptions, true);
+    checkers['subscriptions'] = atEachFinalState(checkSubscriptions, true);
   }
   if (hangs !== null) {
     checkers['hangs'] = () => hangs;
@@ -208,6 +209,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...restartWarnings(history),
     ...logWarnings(lastEvent(history, 'node-logs')?.value.suspicious),
     ...damageWarnings(history),
+    ...closingWarnings(history),
     ...waitWarnings(history),
     ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),
     ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),

@@ -5,10 +5,9 @@ import { redact } from '../../base/secrets/secrets.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { checkErrors, type ServiceRun } from '../../checker/health/errors.ts';
 import {
-  type FailedRequest,
   failedRequests,
   groupErrors,
-  messagePattern,
+  isExpected,
   requestsOf,
   type ServerErrors,
 } from '../../checker/health/failed-requests.ts';
@@ -45,13 +44,12 @@ export function checkService(
     return { checkers: {}, warnings: [], errors };
   }
 
-  const expected = system.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
   const recoveryNs = Math.max(spec.recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6;
   const fallbackNs = system.fallbackMs * 1e6;
   const run: ServiceRun = {
     history,
     successes: requests.filter(({ completion }) => completion.type === 'ok'),
-    failures: failures.filter((failure) => !isExpected(failure, expected)),
+    failures: failures.filter((failure) => !isExpected(failure, system.expectedErrors)),
     disruptions: disruptionsOf(history, { ...system, nodes: spec.nodes, recoveryNs, fallbackNs }),
     machine,
     opTimeoutNs: spec.opTimeoutMs[0] * 1e6,
@@ -65,11 +63,4 @@ export function checkService(
     warnings: [...warnings, ...shutdownWarnings(run, { isSimulated: spec.backend === 'sim' })],
     errors,
   };
-}
-
-/** Users copy their patterns from an anomaly or from a summary, so both forms match. */
-function isExpected(failure: FailedRequest, patterns: readonly RegExp[]): boolean {
-  return patterns.some((pattern) =>
-    [failure.message, messagePattern(failure)].some((text) => text.search(pattern) >= 0),
-  );
 }

@@ -63,6 +63,23 @@ export interface ClientSettings {
 }
 
 /**
+ * How quickly the closing phase sends operations:
+ * - `eager`: at the run's rate, and also whenever none is in flight, as the final reads do.
+ * - `ordinary`: at the run's rate.
+ * - `serial`: at the run's rate, but one at a time.
+ * - `light`: one at a time, and at most `lightRate` a second.
+ */
+export type Pace = 'eager' | 'ordinary' | 'serial' | 'light';
+
+const lightRate = 10;
+
+/** The load of the closing phase. Its pace may change at any time. */
+export interface ClosingLoad {
+  readonly nodes: readonly string[];
+  readonly pace: Pace;
+}
+
+/**
  * A worker performs one operation at a time, and appears in the history as a numbered process. An
  * operation with an unknown outcome may still be in flight, so the worker then continues with a new
  * process number and new client connections.
@@ -99,9 +116,9 @@ export class Clients {
   /** The calls of `perform` that wait for an idle worker. */
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
-   * The random stream for picking idle workers after the load has ended. It is separate from the
-   * main stream, which a normal run draws from during the load but a scripted replay does not. This
-   * way, the replay picks the same workers as the original run.
+   * The random stream for all that follows the faults. It is separate from the main stream, which
+   * a normal run draws from during the load but a scripted replay does not. This way, the replay
+   * picks the same workers and times as the original run.
    */
   readonly #randomAfterLoad: Random;
   readonly #backoff: NodeBackoff;
@@ -112,6 +129,8 @@ export class Clients {
   #heldBackNode: string | null = null;
   readonly #requestCounts = new Map<string, number>();
   #isRunning = false;
+  /** Null until the closing phase. */
+  #closing: ClosingLoad | null = null;
   /** The operations whose time has come, and that wait for an idle worker. */
   #dueCount = 0;
   /** The choice that the due operations share, if they come in bursts. */
@@ -164,7 +183,7 @@ export class Clients {
         continue;
       }
       const start = (): void => {
-        if (!this.#isRunning) {
+        if (!this.#isRunning || this.#closing !== null) {
           return;
         }
         if (worker.isBusy) {
@@ -196,6 +215,25 @@ export class Clients {
       this.#onIdle = resolve;
       this.#notifyIfIdle();
     });
+  }
+
+  /**
+   * Starts the load again after `stop`, with the same clients and connections. These operations
+   * come one by one rather than in bursts, and no script has them.
+   */
+  resume(load: ClosingLoad): void {
+    this.#closing = load;
+    this.#shared = undefined;
+    this.#dueCount = 0;
+    for (const worker of this.#workers) {
+      worker.operationCount = 0;
+      worker.queued = null;
+    }
+
+    this.#isRunning = true;
+    this.#nextNs = this.#ports.clock.nowNs();
+    this.#scheduleNext();
+    this.#startDueOperations();
   }
 
   /** See `LoadControl`. */
@@ -241,9 +279,19 @@ export class Clients {
     }
   }
 
+  get #random(): Random {
+    return this.#closing === null ? this.#ports.random : this.#randomAfterLoad;
+  }
+
+  get #areAllIdle(): boolean {
+    return this.#workers.every((worker) => !worker.isBusy);
+  }
+
   #scheduleNext(): void {
-    const { random, bursts } = this.#ports;
-    const { burst, rate } = this.#settings;
+    const { bursts } = this.#ports;
+    const random = this.#random;
+    const burst = this.#closing === null ? this.#settings.burst : undefined;
+    const rate = this.#closing?.pace === 'light' ? Math.min(lightRate, this.#settings.rate) : this.#settings.rate;
     const count = burst === undefined ? 1 : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
@@ -266,12 +314,18 @@ export class Clients {
   }
 
   #startDueOperations(): void {
-    while (this.#isRunning && this.#dueCount > 0) {
+    const pace = this.#closing?.pace;
+    if (pace === 'eager' && this.#areAllIdle) {
+      this.#dueCount ||= 1;
+    }
+
+    const mayOverlap = pace !== 'serial' && pace !== 'light';
+    while (this.#isRunning && this.#dueCount > 0 && (mayOverlap || this.#areAllIdle)) {
       const idle = this.#workers.filter((worker) => !worker.isBusy && this.#pickNode(worker) !== null);
       if (idle.length === 0) {
         return;
       }
-      const worker = this.#ports.random.pick(idle);
+      const worker = this.#random.pick(idle);
       this.#dueCount--;
       if (!this.#startNextOperation(worker)) {
         this.#startOnAnotherWorker(worker);
@@ -307,11 +361,13 @@ export class Clients {
 
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
     const random = bursts.random.getState();
-    const invocation = bursts.generate(shared, () =>
-      isReadOnly ? workload.nextRead?.(client) : workload.next(client),
-    );
+    const next = bursts.generate(shared, () => (isReadOnly ? workload.nextRead?.(client) : workload.next(client)));
+    // A workload that has run out of operations can still show a recovery by its probes.
+    const invocation = next === 'done' && this.#closing !== null && !isReadOnly ? workload.probe(node) : next;
     const isEmpty = typeof invocation !== 'object';
-    this.#ports.onNextOperation?.({ atNs, client: worker.index, node, isReadOnly, random, shared }, isEmpty);
+    if (this.#closing === null) {
+      this.#ports.onNextOperation?.({ atNs, client: worker.index, node, isReadOnly, random, shared }, isEmpty);
+    }
     if (isEmpty) {
       return false;
     }
@@ -375,10 +431,13 @@ export class Clients {
   }
 
   #availableNode(node: string | undefined): string | null {
+    if (node === undefined || this.#closing?.nodes.includes(node) === false) {
+      return null;
+    }
     if (this.#limit !== null && (this.#limit.node !== node || this.#limit.count <= 0)) {
       return null;
     }
-    return node === undefined || node === this.#heldBackNode || this.#backoff.isBackingOff(node) ? null : node;
+    return node === this.#heldBackNode || this.#backoff.isBackingOff(node) ? null : node;
   }
 
   #invoke(worker: Worker, node: string, invocation: Invocation, onComplete: (completion: Completion) => void): void {
@@ -479,7 +538,7 @@ export class Clients {
   }
 
   #notifyIfIdle(): void {
-    if (this.#onIdle !== null && this.#workers.every((worker) => !worker.isBusy)) {
+    if (this.#onIdle !== null && this.#areAllIdle) {
       this.#onIdle();
       this.#onIdle = null;
     }

@@ -17,14 +17,15 @@ const firstDelayMs = 250;
 
 /**
  * Repeats each of the system's final checks until it holds or background work has had its time, and
- * records the last outcomes.
+ * records the last outcomes. Resolves to whether all hold.
  */
-export async function runFinalChecks(run: Run): Promise<void> {
+export async function runFinalChecks(run: Run): Promise<boolean> {
   beginEvent(run.record, 'final-checks');
   const deadline = run.machine.deadline(backgroundTimeoutMsOf(run.options));
   const checks = Object.entries(run.cluster.system.finalChecks ?? {});
   const outcomes = await Promise.all(checks.map(([name, check]) => repeatCheck(run, name, check, deadline)));
   endEvent(run.record, 'final-checks', outcomes);
+  return outcomes.every(({ violations }) => violations === 0);
 }
 
 async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: Deadline): Promise<FinalCheckOutcome> {

@@ -1,6 +1,8 @@
-// The phases after the faults are healed: the cluster recovers, clients read what it has kept, and
-// they read it again after a restart. A shrunk run leaves out some of them (see `ScriptEnding`).
+// The phases after the faults are healed: the cluster recovers, and clients read what it has kept.
+// They read it again after the closing phase, and after a restart. A shrunk run leaves out some of
+// this (see `ScriptEnding`).
 
+import { addToList } from '../../base/multimap.ts';
 import { cancellableSleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
@@ -8,11 +10,17 @@ import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { finishReplacement } from '../../nemesis/faults/replacement.ts';
 import { finishWorkload } from '../../workload/final-reads.ts';
 import type { WorkloadRun } from '../../workload/workload.ts';
+import { type Call, summarizeFailures } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
+import { applyClosingLoad } from './closing.ts';
 import { awaitCommitIndexes, awaitConvergence, compareReplicas, recordCommitLag } from './convergence.ts';
 import { runFinalChecks } from './final-checks.ts';
 import { awaitRecovery } from './recovery.ts';
 import { awaitSubscriptions } from './subscriptions.ts';
+
+/** `inconclusive`: the reads ran out of time, although none of them kept failing. */
+type FinalState = 'complete' | 'inconclusive' | 'failed';
+
 /** Ends the load, and waits for the cluster to recover. Resolves to the nodes that did. */
 export async function recover(run: Run): Promise<readonly string[]> {
   const { cluster, record } = run;
@@ -35,14 +43,10 @@ export async function recover(run: Run): Promise<readonly string[]> {
 
 /**
  * Performs the final reads and checks on the nodes that recovered. On others they would only time
- * out. Resolves to whether all nodes were read completely.
+ * out.
  */
-export async function readFinalState(run: Run, nodes: readonly string[]): Promise<boolean> {
+export async function readFinalState(run: Run, nodes: readonly string[]): Promise<FinalState> {
   const { cluster, interrupt, context } = run;
-  if (run.ending.kind === 'recovery') {
-    return false;
-  }
-
   const { quietTimeMs = 0 } = run.options;
   if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested && !run.crashes.isClusterDead) {
     context.onPhase('quiet time');
@@ -53,8 +57,30 @@ export async function readFinalState(run: Run, nodes: readonly string[]): Promis
   }
 
   context.onPhase('final reads');
-  const isRead = await readAndCheck(run, nodes);
-  return isRead && nodes.length === servingNodes(cluster).length;
+  return readAndCheck(run, nodes);
+}
+
+/**
+ * Applies the closing load and repeats the final reads, unless the run has failed already. Resolves
+ * to whether all nodes have served both.
+ */
+export async function closeAndReadAgain(run: Run, nodes: readonly string[], state: FinalState): Promise<boolean> {
+  const { cluster, ending, interrupt } = run;
+  const areAllUp = nodes.length === servingNodes(cluster).length;
+  const undamaged = servingNodes(cluster).filter((node) => !isDamaged(run, node));
+  const hasRecovered = undamaged.length > 0 && undamaged.every((node) => nodes.includes(node));
+  if (state === 'failed' || !hasRecovered || ending.kind !== 'whole' || interrupt.requested) {
+    return state === 'complete' && areAllUp;
+  }
+
+  const isServed = await applyClosingLoad(run, undamaged);
+  // Without more reads, the checkers could take the new writes for lost.
+  return (await readFinalState(run, nodes)) === 'complete' && isServed && areAllUp;
+}
+
+/** A node whose files a fault has corrupted may rightly fail. */
+function isDamaged({ cluster }: Run, node: string): boolean {
+  return cluster.maintenance?.mayExit.has(node) === true;
 }
 
 /**
@@ -64,7 +90,7 @@ export async function readFinalState(run: Run, nodes: readonly string[]): Promis
  */
 export async function restartAndReadAgain(run: Run): Promise<void> {
   const { cluster, record } = run;
-  const isWanted = run.options.finalRestart === 'all' && run.ending.kind === 'whole' && !run.interrupt.requested;
+  const isWanted = run.options.finalRestart === 'all' && run.ending.kind !== 'reads' && !run.interrupt.requested;
   // A node whose files a fault has damaged may rightly refuse to start.
   if (!isWanted || run.damagedNodes.size > 0) {
     return;
@@ -77,12 +103,7 @@ export async function restartAndReadAgain(run: Run): Promise<void> {
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   endEvent(record, 'final-restart', nodes);
 
-  const recoveredNodes = await awaitNodes(run);
-  const isRead = await readAndCheck(run, recoveredNodes);
-  // The check of convergence reports missing reads itself.
-  if (!isRead && run.workloadDefinition.converges !== true) {
-    recordEvent(record, 'unread-after-restart', null, null);
-  }
+  await readAndCheck(run, await awaitNodes(run));
 }
 
 async function awaitNodes({
@@ -106,8 +127,14 @@ async function awaitNodes({
   });
 }
 
-async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean> {
+async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalState> {
+  const beginNs = run.cluster.clock.nowNs();
+  const calls: Call[] = [];
+  const unsubscribe = run.calls.subscribe((call) => calls.push(call));
   const outcome = await readNodes(run, nodes);
+  unsubscribe();
+  const hasFailingReads = outcome === 'unresponsive' && nodes.length > 0 && recordUnread(run, calls, beginNs);
+
   // If the reads have already waited for a replica in vain, a second wait would add nothing.
   const hasWaitedInVain = outcome !== 'converged' && outcome !== 'unresponsive';
   const isCaughtUp = !hasWaitedInVain && (await awaitCommitIndexes(run, nodes));
@@ -120,14 +147,42 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<boolean
 
   // An invariant may depend on work that a node which has not recovered still has to do.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
-  if (run.options.system.hasFinalChecks && areAllUp) {
-    await runFinalChecks(run);
+  const checksHold = !(run.options.system.hasFinalChecks && areAllUp) || (await runFinalChecks(run));
+  if (hasFailingReads || !isCaughtUp || !areLevel || !checksHold) {
+    return 'failed';
   }
-  const isComplete = outcome === 'converged' && isCaughtUp && areLevel;
-  if (isComplete && areAllUp && run.workload.subscriptions !== undefined) {
-    return awaitSubscriptions(run, () => readNodes(run, nodes));
+  if (outcome === 'converged' && areAllUp && run.workload.subscriptions !== undefined) {
+    return (await awaitSubscriptions(run, () => readNodes(run, nodes))) ? 'complete' : 'failed';
   }
-  return isComplete;
+  return outcome === 'converged' ? 'complete' : 'inconclusive';
+}
+
+const minReadAttempts = 3;
+
+/**
+ * Records an `unread` event. Returns whether some read has kept failing: in all its attempts, over
+ * at least half of the recovery timeout. Otherwise the time may have gone into other reads.
+ */
+function recordUnread(run: Run, calls: readonly Call[], beginNs: number): boolean {
+  const { cluster, options, traits } = run;
+  const failuresByRead = new Map<string, Call[]>();
+  for (const call of calls.filter(({ node }) => !isDamaged(run, node))) {
+    const read = [call.node, call.f, ...call.keys].join(' ');
+    const isBlocked = call.completion.error?.code === 'timeout' && traits.mayBlock(call);
+    if (call.outcome === 'failed' && !isBlocked) {
+      addToList(failuresByRead, read, call);
+    } else {
+      failuresByRead.delete(read);
+    }
+  }
+
+  const failures = [...failuresByRead.values()]
+    .filter(({ length }) => length >= minReadAttempts)
+    .filter((attempts) => attempts.at(-1)!.beginNs - attempts[0]!.beginNs >= (options.recoveryTimeoutMs / 2) * 1e6)
+    .flat();
+  const durationNs = cluster.clock.nowNs() - beginNs;
+  recordEvent(run.record, 'unread', { durationNs, failing: summarizeFailures(failures, calls) });
+  return failures.length > 0;
 }
 
 /** Performs the final reads. Unless replicas may lag, they count as converged if all succeed. */

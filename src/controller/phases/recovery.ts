@@ -205,7 +205,7 @@ async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryVa
  * Probes the links between machines, and returns those that are down, such as `n1→n2` or
  * `clients→n1`. Within one machine, there is no network to fail.
  */
-async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
+export async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
   const clientLinks = cluster.unreachableNodes
     ? (await cluster.unreachableNodes()).map((node) => `clients→${node}`)
     : [];
@@ -221,7 +221,7 @@ async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
  * Throws `network-lost` if any link is down. All injected faults have been healed by this point, so
  * a link that is still down means a real network problem.
  */
-function requireNetwork(downLinks: readonly string[]): void {
+export function requireNetwork(downLinks: readonly string[]): void {
   if (downLinks.length === 0) {
     return;
   }

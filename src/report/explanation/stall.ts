@@ -43,7 +43,7 @@ export function stallOfUnknown({ checkers }: Results, history: readonly Operatio
     recovery.value.recovered && recovery.value.declining === undefined ? undefined : recovery,
     lastEvent(history, 'commit-lag'),
     convergence?.value === 'converged' ? undefined : convergence,
-    lastEvent(history, 'unread-after-restart'),
+    lastEvent(history, 'unread'),
   ].find((event) => event !== undefined);
   if (failedWait !== undefined) {
     return stallAfterFaults(history, failedWait.time ?? 0, []);

@@ -20,11 +20,14 @@ export interface ScriptedRun extends RunSpec {
 /** Derives the options for a run that replays the faults and operations in `script`. */
 export function toScriptedRun(options: RunSpec, script: Script): ScriptedRun {
   const { faults, operations } = script;
+  const clientCount = operations.reduce((max, { client }) => Math.max(max, client), 0) + 1;
+  // Read-only clients stay so, because the closing phase chooses its operations as any run does.
+  const concurrency = options.readers === 0 ? clientCount : Math.min(clientCount, options.concurrency);
   return {
     ...options,
     nemeses: [...new Set(faults.map(({ nemesis }) => nemesis))].map((name) => nemesisSpec(name)),
-    concurrency: operations.reduce((max, { client }) => Math.max(max, client), 0) + 1,
-    readers: 0,
+    concurrency,
+    readers: clientCount - concurrency,
     script,
   };
 }

@@ -272,10 +272,12 @@ class Shrinker {
     const cutOffRuns = isDetectedEarly ? endingWith({ kind: 'cut-off' }) : [];
     const truncated = cutOffRuns.map((candidate) => truncateRun(candidate, detectedMs));
     const healed = [...endingWith({ kind: 'recovery' }), ...endingWith({ kind: 'reads', readIndexes: null })];
-    if (run.finalRestart === 'all') {
-      healed.push(...runs.map((each) => ({ ...each, finalRestart: 'none' as const })));
+    for (const longer of [endingWith({ kind: 'without-closing' }), runs]) {
+      if (run.finalRestart === 'all') {
+        healed.push(...longer.map((each) => ({ ...each, finalRestart: 'none' as const })));
+      }
+      healed.push(...longer);
     }
-    healed.push(...runs);
 
     // Try the shortest ending first, then those that include recovery or the final reads. Some
     // anomalies appear only with a longer ending. For example, a write counts as lost only if no

@@ -116,10 +116,13 @@ export function sizeOf(
   { faults }: Results,
   history: readonly Operation[],
 ): RunSize {
-  // If the recovery never started or never ended, that index lies beyond the history.
-  const startIndex = history.find((operation) => isEventStart(operation, 'recovery'))?.index ?? history.length;
-  const endIndex = eventsOf(history, 'recovery')[0]?.index ?? history.length;
-  const isDuringRecovery = ({ index }: Operation): boolean => index > startIndex && index < endIndex;
+  // If a phase never started or never ended, that index lies beyond the history.
+  const phases = (['recovery', 'closing'] as const).map((name) => ({
+    startIndex: history.find((operation) => isEventStart(operation, name))?.index ?? history.length,
+    endIndex: eventsOf(history, name)[0]?.index ?? history.length,
+  }));
+  const isDuringRecovery = ({ index }: Operation): boolean =>
+    phases.some(({ startIndex, endIndex }) => index > startIndex && index < endIndex);
   const all = clientPairs(history).map(({ invocation }) => invocation);
   const operations = all.filter((operation) => !isDuringRecovery(operation));
 

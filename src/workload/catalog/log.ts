@@ -46,7 +46,12 @@ export const log: Workload<LogClient> = {
     seek: async (client, offsets: Readonly<Record<string, number>>) => void (await client.seek(offsets)),
     poll: async (client) => [['poll', expectResult('poll', await client.poll(), recordsType)]],
   },
-  traits: { assign: localRead, seek: localRead, poll: { ...localRead, mayBlock: true } },
+  traits: {
+    send: { access: 'transaction' },
+    assign: localRead,
+    seek: localRead,
+    poll: { ...localRead, mayBlock: true },
+  },
   readersPerNode: 2,
   converges: true,
   checkers: { log: checkOffsets },

@@ -73,11 +73,14 @@ class SessionsRun implements WorkloadRun {
    * slot, and its completion returns the slot to the back.
    */
   #freeSlots: Session[] = [];
+  /** After the faults, the system must show that it can still open a session. */
+  #needsSession = false;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
     this.#broadcast = new BroadcastRun(context);
-    this.next = mix([1, (client) => this.#broadcast.next(client)], [1, () => this.#nextSend(this.#freeSlots.shift())]);
+    const send = () => this.#nextSend(this.#needsSession ? undefined : this.#freeSlots.shift());
+    this.next = mix([1, (client) => this.#broadcast.next(client)], [1, send]);
   }
 
   probe(node: string): Invocation {
@@ -129,6 +132,7 @@ class SessionsRun implements WorkloadRun {
   /** Resends messages until they are acknowledged, so that none is left with an unknown outcome. */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     const { random } = this.#context;
+    this.#needsSession = true;
     for (;;) {
       const index = this.#freeSlots.findIndex((session) => findRetryable(session) !== null);
       if (index < 0 || deadline.isExpired()) {
@@ -148,6 +152,7 @@ class SessionsRun implements WorkloadRun {
   #open(id: Session['id']): void {
     const session: Session = { id, last: 0, unacknowledged: new Map() };
     this.#sessions.set(id, session);
+    this.#needsSession = false;
     for (let count = 0; count < maxInFlight; count++) {
       this.#freeSlots.push(session);
     }

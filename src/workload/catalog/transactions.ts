@@ -81,6 +81,7 @@ class TransactionRun implements WorkloadRun {
    * overwrite the evidence of a lost write.
    */
   #finalKeys: readonly string[] = [];
+  #retiredKeys: readonly string[] = [];
 
   constructor(context: WorkloadContext, write: 'append' | 'w') {
     this.#context = context;
@@ -89,7 +90,8 @@ class TransactionRun implements WorkloadRun {
     this.#keys = new Keys(
       context,
       keys,
-      ({ name, lastValue }) => lastValue >= writes || this.#finalKeys.includes(name),
+      ({ name, lastValue }) =>
+        (lastValue >= writes && !context.isKeyFailing?.(name)) || this.#retiredKeys.includes(name),
     );
     this.#maxLength = length;
   }
@@ -105,6 +107,7 @@ class TransactionRun implements WorkloadRun {
   }
 
   probe(): Invocation {
+    this.#retiredKeys = this.#finalKeys;
     return { f: 'txn', value: [this.#write(this.#keys.pick())] };
   }
 

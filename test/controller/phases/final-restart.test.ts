@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { notTried } from '../../../src/checker/health/fault-coverage.ts';
-import { aroundFinalRestart } from '../../../src/checker/health/final-restart.ts';
+import { atEachFinalState } from '../../../src/checker/health/final-restart.ts';
 import { watchSnapshots } from '../../../src/controller/monitors/role-monitor.ts';
 import { survivesFullRestart } from '../../../src/controller/scenarios/allowed-faults.ts';
 import type { Operation } from '../../../src/history/operation.ts';
@@ -61,7 +61,7 @@ describe('the final restart', () => {
 
   it('does not hide an anomaly that the restart repaired', () => {
     const invalid = { valid: false, reason: '', anomalies: [{ kind: 'lost', sentence: 'Lost.', operations: [] }] };
-    const checker = aroundFinalRestart(
+    const checker = atEachFinalState(
       (history) => (history.length === 0 ? invalid : { valid: true, reason: '', anomalies: [] }),
       false,
     );

@@ -1,0 +1,151 @@
+// Whether the system served the final reads, and then its ordinary workload. The controller records
+// an `unread` or a `closing` event with what still failed, and this file says since when.
+
+import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
+import { quantile } from '../../base/quantile.ts';
+import type { FailingOperation } from '../../history/event-values.ts';
+import { type HarnessEvent, lastEvent } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import { isServed, traitsOf } from '../../history/operation-traits.ts';
+import { abbreviate, type CheckerResult, formatList } from '../verdict.ts';
+import { type Request, requestsOf } from './failed-requests.ts';
+import type { MachineLoad } from './machine.ts';
+import { noticedFaults } from './timeline.ts';
+
+/** Returns null if all final reads succeeded, and a closing phase, if any, found its window. */
+export function checkClosing(history: readonly Operation[], machine?: MachineLoad): CheckerResult | null {
+  const unread = lastEvent(history, 'unread');
+  const closing = lastEvent(history, 'closing');
+  const failed = [closing, unread].find((event) => event !== undefined && event.value.failing.length > 0);
+  if (failed !== undefined) {
+    return reportFailures(failed, history, machine);
+  }
+  if (unread !== undefined || closing?.value.window === null) {
+    const reason = unread === undefined ? 'the closing phase was cut short' : 'the final reads did not all succeed';
+    return { valid: 'unknown', reason, anomalies: [] };
+  }
+  return null;
+}
+
+/** A stall of the host can cause an election, or time out requests that were sent after it. */
+const stallAftermathNs = 5e9;
+
+function reportFailures(
+  { f: phase, index, time = 0, value }: HarnessEvent<'closing' | 'unread'>,
+  history: readonly Operation[],
+  machine: MachineLoad | undefined,
+): CheckerResult {
+  const failing = value.failing.toSorted((a, b) => b.failed - a.failed);
+  const worst = failing[0]!;
+  const nodes = [...new Set(failing.map(({ node }) => node))].sort();
+  const kinds = formatList([...new Set(failing.map(({ f }) => f))]);
+  const during = phase === 'closing' ? 'load without faults' : 'final reads';
+  const reason = `${kinds} still failed on ${formatList(nodes)} after ${formatElapsed(value.durationNs)} of ${during}`;
+
+  const failures = lastFailures(worst, history.slice(0, index));
+  const isHostToBlame = ({ beginNs, endNs }: Request) =>
+    (machine?.stalledNs(beginNs - stallAftermathNs, endNs) ?? 0) > 0;
+  const recent = failures.filter(({ endNs }) => endNs > time - value.durationNs / 2);
+  if (recent.filter(isHostToBlame).length > recent.length / 2) {
+    return { valid: 'unknown', reason: `${reason}, but an overloaded host may be the cause`, anomalies: [] };
+  }
+
+  const last = failures.at(-1)?.completion;
+  const isRefusal = last?.type === 'fail' && worst.code === 'refused';
+  const sentences = [
+    `${reason}: ${formatList(abbreviate(failing, 3, describeShare))}.`,
+    ...describeOnset(failures[0], history),
+    `The last error: ${worst.message}.`,
+    ...(isRefusal ? [declinedAdvice] : []),
+  ];
+  const operations = last === undefined ? [index] : [last.index, index];
+  return {
+    valid: false,
+    reason,
+    anomalies: [{ kind: 'no-recovery', sentence: sentences.join(' '), operations, nodes }],
+  };
+}
+
+/** For a `Refused` without an error code, which may mean that the system is down, or may not. */
+export const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
+
+function describeShare({ f, node, key, failed, attempted }: FailingOperation): string {
+  return `${failed} of ${plural(attempted, 'call')} of ${f}${key === undefined ? '' : ` for ${key}`} on ${node}`;
+}
+
+/** The failures of one kind, back to a series of successes that is ten times their usual gap. */
+function lastFailures({ node, f, key, code, failed, attempted }: FailingOperation, history: readonly Operation[]) {
+  const traits = traitsOf(history);
+  const calls = requestsOf(history)
+    .filter(({ invocation }) => invocation.node === node && invocation.f === f)
+    .filter(({ invocation }) => key === undefined || traits.keysOf(invocation).includes(key));
+
+  const failures: Request[] = [];
+  let servedCount = 0;
+  for (const call of calls.reverse()) {
+    if (call.completion.error?.code === code) {
+      failures.push(call);
+      servedCount = 0;
+    } else if (isServed(call.outcome) && failures.length > 0) {
+      servedCount++;
+    }
+    if (servedCount > (10 * attempted) / failed) {
+      break;
+    }
+  }
+  return failures.reverse();
+}
+
+function describeOnset(first: Request | undefined, history: readonly Operation[]): string[] {
+  if (first === undefined) {
+    return [];
+  }
+  const fault = noticedFaults(history).findLast((each) => each.startTime <= first.endNs);
+  const cause = fault && `after ${fault.nemesis} ${fault.description} at ${formatElapsed(fault.startTime)}`;
+  return [`That began at ${formatElapsed(first.endNs)}, ${cause ?? 'before any fault'}.`];
+}
+
+/** Says what the window left open. The sentences have no figures, so that a swarm can group them. */
+export function closingWarnings(history: readonly Operation[]): string[] {
+  const closing = lastEvent(history, 'closing');
+  if (closing?.value.window == null) {
+    return [];
+  }
+  const { pace, untestedNodes, untestedKinds } = closing.value.window;
+  return [
+    ...(pace === undefined ? [] : [paceWarnings[pace]]),
+    ...untestedNodes.map((node) => `${node} served only probes and final reads after the faults`),
+    ...untestedKinds.map((f) => `no ${f} succeeded in the closing phase, so its recovery was not tested`),
+    ...slowKinds(closing, history).map(
+      (f) => `${f} stayed ${slowdown} times slower after the faults, at over ${formatDuration(slowNs)}`,
+    ),
+  ];
+}
+
+const paceWarnings = {
+  serial:
+    "concurrent operations were refused after the faults, so recovery was tested with one at a time: for a conflict, throw `new Refused(reason, 'conflict')`",
+  light:
+    'after the faults, only a light load was served without errors: the system has lost capacity, or --rate is too high',
+};
+
+const slowdown = 10;
+const slowNs = 250e6;
+
+/** The kinds whose median latency in the closing phase is far above that before the first fault. */
+function slowKinds({ time = 0, value }: HarnessEvent<'closing'>, history: readonly Operation[]): string[] {
+  const traits = traitsOf(history);
+  const successes = requestsOf(history).filter(
+    ({ completion }) => completion.type === 'ok' && !traits.mayBlock(completion),
+  );
+  const firstFaultNs = noticedFaults(history)[0]?.startTime ?? 0;
+  const medianNs = (f: string, fromNs: number, toNs: number) => {
+    const calls = successes.filter(
+      ({ invocation, beginNs, endNs }) => invocation.f === f && fromNs <= beginNs && endNs <= toNs,
+    );
+    return quantile(Float64Array.from(calls, ({ beginNs, endNs }) => endNs - beginNs).sort(), 0.5) ?? Number.NaN;
+  };
+  return [...new Set(successes.map(({ invocation }) => invocation.f))].filter(
+    (f) => medianNs(f, time - value.durationNs, time) > Math.max(slowNs, slowdown * medianNs(f, 0, firstFaultNs)),
+  );
+}

@@ -1,0 +1,118 @@
+import { getOrCreate } from '../../base/multimap.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { FailingOperation } from '../../history/event-values.ts';
+import type { NewOperation } from '../../history/operation.ts';
+import { type CallOutcome, isServed, type TraitTable } from '../../history/operation-traits.ts';
+
+/** A client's completed operation. */
+export interface Call {
+  readonly invocation: NewOperation;
+  readonly completion: NewOperation;
+  /** The node that was asked first. */
+  readonly node: string;
+  readonly f: string;
+  readonly keys: readonly string[];
+  readonly outcome: CallOutcome;
+  /** On the cluster's clock. */
+  readonly beginNs: number;
+  /** Whether another operation was in flight at some time during this one. */
+  readonly wasConcurrent: boolean;
+}
+
+/** Pairs invocations with completions during a run, and remembers what the load consisted of. */
+export class CallMonitor {
+  /** The number of operations under load, and the kinds of which at least one succeeded. */
+  loadCount = 0;
+  readonly loadKinds = new Set<string>();
+
+  readonly #clock: Clock;
+  readonly #traits: TraitTable;
+  readonly #pending = new Map<
+    NewOperation['process'],
+    { readonly invocation: NewOperation; readonly beginNs: number; readonly soleNumber: number | null }
+  >();
+  #invocationCount = 0;
+  /** Null during the load. */
+  #listener: ((call: Call) => void) | null = null;
+  /** The `loadCount` at the first and the last write of each key. */
+  readonly #writes = new Map<string, { readonly first: number; last: number }>();
+
+  constructor(clock: Clock, traits: TraitTable) {
+    this.#clock = clock;
+    this.#traits = traits;
+  }
+
+  observe(operation: NewOperation): void {
+    const { process, type, f } = operation;
+    if (process === 'nemesis') {
+      return;
+    }
+    if (type === 'invoke') {
+      this.#invocationCount++;
+      const soleNumber = this.#pending.size === 0 ? this.#invocationCount : null;
+      this.#pending.set(process, { invocation: operation, beginNs: this.#clock.nowNs(), soleNumber });
+      return;
+    }
+
+    const { invocation, beginNs, soleNumber } = this.#pending.get(process)!;
+    this.#pending.delete(process);
+    if (this.#listener === null) {
+      this.#countLoad(invocation, operation);
+      return;
+    }
+    this.#listener({
+      invocation,
+      completion: operation,
+      node: invocation.node ?? '',
+      f,
+      keys: this.#traits.keysOf(invocation),
+      outcome: this.#traits.outcomeOf(operation),
+      beginNs,
+      wasConcurrent: soleNumber !== this.#invocationCount,
+    });
+  }
+
+  /** Ends the count of the load, and reports each completed operation until the result is called. */
+  subscribe(listener: (call: Call) => void): () => void {
+    this.#listener = listener;
+    return () => {
+      this.#listener = () => {};
+    };
+  }
+
+  /** The keys that were written both in the first and in the last quarter of the load. */
+  longLivedKeys(): string[] {
+    const quarter = this.loadCount / 4;
+    return [...this.#writes].filter(([, { first, last }]) => first < quarter && last > 3 * quarter).map(([key]) => key);
+  }
+
+  #countLoad(invocation: NewOperation, { type, f }: NewOperation): void {
+    const count = ++this.loadCount;
+    if (type === 'ok') {
+      this.loadKinds.add(f);
+    }
+    for (const key of this.#traits.isRead(invocation) ? [] : this.#traits.keysOf(invocation)) {
+      getOrCreate(this.#writes, key, () => ({ first: count, last: count })).last = count;
+    }
+  }
+}
+
+/** Sums up `failures`, which are among `calls`, for each node and kind of operation. */
+export function summarizeFailures(failures: readonly Call[], calls: readonly Call[]): FailingOperation[] {
+  const lastOfEach = new Map(failures.map((call) => [`${call.node} ${call.f}`, call]));
+  return [...lastOfEach.values()].map((last) => {
+    const { node, f, keys, completion } = last;
+    const isAlike = (call: Call): boolean => call.node === node && call.f === f;
+    const failed = failures.filter(isAlike);
+    const attempts = calls.filter(isAlike);
+
+    const isToBlame = (key: string): boolean =>
+      failed.length > 2 &&
+      failed.every((call) => call.keys.includes(key)) &&
+      attempts.some((call) => isServed(call.outcome) && !call.keys.includes(key));
+    const key = keys.find(isToBlame);
+    const attempted = attempts.filter((call) => key === undefined || call.keys.includes(key)).length;
+    const { code = '', message = '' } = completion.error ?? {};
+    return { node, f, key, failed: failed.length, attempted, code, message };
+  });
+}

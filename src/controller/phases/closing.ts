@@ -1,0 +1,256 @@
+// The closing phase: with all faults healed, the ordinary workload goes on until there is a window
+// without failures. It follows the first final reads, because its writes could overwrite a lost
+// write, or wake a follower that stays behind while idle.
+//
+//   healthy       ooooooooo                              one short window
+//   backing off   xxxx  xxxx    xxoxooooooooooooooooooo  a failure makes the window longer
+//   broken        oooxoooooxooxooooooox | ooxoooxoox     failures after the timeout (|) end it
+//
+// This only records what happened, and `checker/health/closing.ts` gives the verdict.
+
+import { type Deadline, sleep } from '../../base/ports/clock.ts';
+import { redact } from '../../base/secrets/secrets.ts';
+import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
+import type { ClosingValue } from '../../history/event-values.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
+import type { ClosingLoad, Pace } from '../clients/clients.ts';
+import { type Call, summarizeFailures } from '../monitors/call-monitor.ts';
+import type { Run } from '../run-state.ts';
+import { ClosingWindow, type WindowGoal } from './closing-window.ts';
+import { findDownLinks, requireNetwork } from './recovery.ts';
+
+/** A system that fails one request in ten passes this many once in a thousand tries. */
+const minWindowSize = 66;
+/** After a failure there are many tries, so each needs this size and duration. */
+const maxWindowSize = 400;
+const retryWindowMs = 10_000;
+/** The first window has a fifth of the load's operations, and a tenth of its time up to this. */
+const maxFirstWindowMs = 1500;
+
+/** A single late failure may be the last broken connection of a pool. */
+const minLateFailures = 3;
+/**
+ * After this many failures the load pauses, for half of the time so far. A long back-off then costs
+ * few operations, and a simulation skips it.
+ */
+const failuresPerPause = 20;
+const minPauseMs = 250;
+/** A key that has failed stays in use until this many of its operations were served in a row. */
+const keyRecoveryCount = 30;
+
+/**
+ * Applies load to `nodes`, and records a `closing` event. Resolves to whether there was a window.
+ * Rejects if the workload throws, or the machines cannot reach each other.
+ */
+export async function applyClosingLoad(run: Run, nodes: readonly string[]): Promise<boolean> {
+  run.context.onPhase('closing load');
+  beginEvent(run.record, 'closing');
+  const value = await new WindowSearch(run, nodes).search();
+  if (run.hasWorkloadFailed) {
+    await run.workloadFailure;
+  }
+  if (value.failing.length > 0) {
+    requireNetwork(await findDownLinks(run.cluster));
+  }
+  endEvent(run.record, 'closing', value);
+  return value.window !== null;
+}
+
+class WindowSearch implements ClosingLoad {
+  readonly nodes: readonly string[];
+  pace: Pace = 'eager';
+
+  readonly #run: Run;
+  readonly #beginNs: number;
+  readonly #deadline: Deadline;
+  readonly #retryGoal: WindowGoal;
+  #window: ClosingWindow;
+
+  readonly #calls: Call[] = [];
+  readonly #failures: Call[] = [];
+  /** The kinds of the failures that came after the deadline. */
+  readonly #lateFailures: FailedRequest['kind'][] = [];
+
+  constructor(run: Run, nodes: readonly string[]) {
+    const { calls, cluster, options } = run;
+    const { timeLimitMs, recoveryTimeoutMs, rate } = options;
+    this.nodes = nodes;
+    this.#run = run;
+    this.#beginNs = cluster.clock.nowNs();
+    this.#deadline = run.machine.deadline(recoveryTimeoutMs);
+
+    const goal = {
+      size: Math.max(minWindowSize, Math.min(maxWindowSize, calls.loadCount / 5)),
+      minDurationNs: Math.min(maxFirstWindowMs, timeLimitMs / 10) * 1e6,
+      maxDurationNs: Math.max(recoveryTimeoutMs * 1e6, ((2 * minWindowSize) / rate) * 1e9),
+      nodes,
+      kinds: [...calls.loadKinds],
+      keys: calls.longLivedKeys(),
+    };
+    this.#window = new ClosingWindow(goal, this.#beginNs);
+    this.#retryGoal = { ...goal, size: maxWindowSize, minDurationNs: Math.min(retryWindowMs, timeLimitMs) * 1e6 };
+  }
+
+  async search(): Promise<ClosingValue> {
+    const { calls, cluster, options } = this.#run;
+    const unsubscribe = calls.subscribe((call) => this.#observe(call));
+
+    while (!this.#isOver && this.#lateFailures.length < minLateFailures) {
+      const failureCount = this.#failures.length + failuresPerPause;
+      await this.#loadUntil(
+        () => this.#failures.length >= failureCount || this.#lateFailures.length >= minLateFailures,
+      );
+      if (this.#failures.length >= failureCount && !this.#deadline.isExpired()) {
+        const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
+        await sleep(
+          cluster.clock,
+          Math.max(minPauseMs, Math.min(elapsedMs / 2, options.recoveryTimeoutMs - elapsedMs)),
+        );
+        this.#restartWindow();
+      }
+    }
+
+    // The run's own load may be more than the system can take, and that is not its fault.
+    if (!this.#isOver && this.#lateFailures.every((kind) => this.#mayComeFromLoad(kind))) {
+      const failureCount = this.#failures.length;
+      await sleep(cluster.clock, options.opTimeoutMs[1]);
+      this.pace = 'light';
+      this.#restartWindow();
+      await this.#loadUntil(() => this.#failures.length > failureCount);
+    }
+
+    unsubscribe();
+    return this.#result();
+  }
+
+  get #nowNs(): number {
+    return this.#run.cluster.clock.nowNs();
+  }
+
+  /** Whether the run has another reason to end, for which it cannot be valid. */
+  get #isCutShort(): boolean {
+    const { interrupt, hasWorkloadFailed, crashes } = this.#run;
+    return interrupt.requested || hasWorkloadFailed || crashes.exitedNodes.some((node) => this.nodes.includes(node));
+  }
+
+  get #isOver(): boolean {
+    return this.#isCutShort || this.#window.isComplete(this.#nowNs);
+  }
+
+  /** Also waits for the operations in flight, because one that hangs fails only at its timeout. */
+  async #loadUntil(isDone: () => boolean): Promise<void> {
+    const { clients, cluster } = this.#run;
+    const startNs = this.#nowNs;
+    clients.resume(this);
+    while (!this.#isOver && !isDone()) {
+      await sleep(cluster.clock, Math.min(100, 1 + (this.#nowNs - startNs) / 20e6));
+    }
+
+    const window = this.#window;
+    await clients.stop();
+    // Waiting for those operations is no part of a new window.
+    if (this.#window !== window) {
+      this.#restartWindow();
+    }
+  }
+
+  #observe(call: Call): void {
+    const { options } = this.#run;
+    if (call.outcome === 'unsent') {
+      return;
+    }
+    this.#calls.push(call);
+
+    const failure = call.outcome === 'failed' ? this.#toFailedRequest(call) : undefined;
+    const isDeclared = failure !== undefined && isExpected(failure, options.system.expectedErrors);
+    const isBlocked = failure?.kind === 'timeout' && failure.mayBlock;
+    if (failure === undefined || (isDeclared && failure.kind === 'other')) {
+      this.#addServed(call);
+    } else if (isDeclared || call.completion.error?.idleConnection || isBlocked) {
+      this.#window.addTolerated(call, { isBlocked });
+      this.#slowDown();
+    } else {
+      this.#addFailure(call, failure);
+    }
+  }
+
+  #addServed(call: Call): void {
+    const { traits, failingKeys } = this.#run;
+    this.#window.addServed(call, { isRead: traits.isRead(call.invocation) });
+    for (const key of call.keys.filter((each) => failingKeys.has(each))) {
+      failingKeys.set(key, failingKeys.get(key)! - 1);
+    }
+    if (this.#window.hasSize) {
+      this.#slowDown();
+    }
+  }
+
+  #addFailure(call: Call, { kind, message }: FailedRequest): void {
+    this.#run.context.onWait?.(`${call.f} to succeed again on ${call.node} (${message})`);
+    this.#failures.push(call);
+    const isLate = call.beginNs - this.#beginNs > this.#run.options.recoveryTimeoutMs * 1e6;
+    if (isLate && this.#deadline.isExpired()) {
+      this.#lateFailures.push(kind);
+    }
+    for (const key of call.keys) {
+      this.#run.failingKeys.set(key, keyRecoveryCount);
+    }
+
+    this.#restartWindow();
+    this.#slowDown();
+    // A refusal may be a conflict that nobody has declared. Without concurrency, it cannot be.
+    if (kind === 'other' && call.wasConcurrent) {
+      this.pace = 'serial';
+    }
+  }
+
+  #restartWindow(): void {
+    this.#window = new ClosingWindow(this.#retryGoal, this.#nowNs);
+  }
+
+  #slowDown(): void {
+    if (this.pace === 'eager') {
+      this.pace = 'ordinary';
+    }
+  }
+
+  /** No load excuses a service's 5xx or lost connection, unless `expectedErrors` says so. */
+  #mayComeFromLoad(kind: FailedRequest['kind']): boolean {
+    return this.#run.options.system.kind === 'replicated' || kind === 'timeout' || kind === 'other';
+  }
+
+  #toFailedRequest({ invocation, completion, node, outcome, beginNs }: Call): FailedRequest | undefined {
+    const { cluster, options } = this.#run;
+    const request = {
+      invocation: { ...invocation, index: 0 },
+      completion: { ...completion, index: 0 },
+      node: completion.node ?? node,
+      outcome,
+      mayBlock: this.#run.traits.mayBlock(invocation),
+      beginNs,
+      endNs: this.#nowNs,
+    };
+    // The user's patterns also match what only the server knows about an error.
+    const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
+    return failedRequests([request], serverErrors, redact)[0];
+  }
+
+  #result(): ClosingValue {
+    const durationNs = this.#nowNs - this.#beginNs;
+    if (this.#isCutShort) {
+      return { durationNs, failing: [], window: null };
+    }
+    if (!this.#window.isComplete(this.#nowNs)) {
+      // What failed only at first has recovered.
+      const isRecent = ({ beginNs }: Call) => beginNs - this.#beginNs > (this.#run.options.recoveryTimeoutMs / 2) * 1e6;
+      const failing = summarizeFailures(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
+      return { durationNs, failing, window: null };
+    }
+
+    const { served, nodes, kinds } = this.#window;
+    const failing = summarizeFailures(this.#window.unservedCalls(), this.#calls);
+    const pace = this.pace === 'serial' || this.pace === 'light' ? this.pace : undefined;
+    const window = { served, pace, untestedNodes: [...nodes], untestedKinds: [...kinds] };
+    return { durationNs, failing, window: failing.length === 0 ? window : null };
+  }
+}
