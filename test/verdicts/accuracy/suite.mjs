@@ -122,6 +122,13 @@ const systems = [
     styled('cached', style, 'unique-ids', { swarmSize: 17 }),
   ),
 
+  styled('degraded', 'ok-plain', 'register', { docker: true }),
+  styled('degraded', 'ok-backoff', 'register'),
+  styled('degraded', 'bad-reads', 'register'),
+  styled('degraded', 'bad-cas', 'register', { docker: true }),
+  styled('degraded', 'bad-one-in-ten', 'unique-ids'),
+  styled('degraded', 'bad-partition', 'log'),
+
   styled('worker', 'ok-backoff', 'requests'),
   styled('worker', 'bad-gives-up', 'requests'),
 

@@ -1,0 +1,107 @@
+// @module-tag integration
+
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { checkClosing } from '../../../src/checker/health/closing.ts';
+import { MachineLoad } from '../../../src/checker/health/machine.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
+import { lastEvent } from '../../../src/history/events.ts';
+import type { SystemDefinition } from '../../../src/system/definition.ts';
+import { Refused, type TestedNode } from '../../../src/system/tested-node.ts';
+import { specOf, type TestRequest } from '../../support/spec.ts';
+
+/** Simulates a store that one kill at 2 s leaves in the given style. */
+async function runStore(style: string, request: TestRequest = {}, changes: Partial<SystemDefinition> = {}, seed = 1) {
+  const loaded = await loadSystem(join(import.meta.dirname, '../../verdicts/accuracy/systems/degraded.mjs'));
+  const definition = { ...loaded.definition, ...changes };
+  const load = { backend: 'sim', timeLimitMs: 4000, rate: 20, nemeses: ['kill:target=all:at=2:for=0.5'] } as const;
+  const spec = specOf({ ...load, system: { ...loaded, definition }, systemOptions: { style }, ...request }, seed);
+  const { results, operations } = await simulateRun(spec, { system: definition });
+  const sentence = results.anomalies.find(({ kind }) => kind === 'no-recovery')?.sentence;
+  return { ...results, sentence, operations, closing: lastEvent(operations, 'closing')?.value };
+}
+
+describe('a store that stays partly broken has not recovered', () => {
+  it.each([
+    ['bad-reads', 'register', /^read still failed on n1 after 30\.\d s of final reads/],
+    ['bad-cas', 'register', /^cas still failed on n1 after 3\d\.\d s of load without faults: (\d+) of \1 calls/],
+    ['bad-key', 'register', /calls of write for k2 on n1/],
+    ['bad-partition', 'log', /calls of send for k4 on n1/],
+    ['bad-nine-in-ten', 'unique-ids', /^generate still failed/],
+  ])('%s', async (style, workload, expected) => {
+    const { sentence } = await runStore(style, { workload });
+    expect(sentence).toMatch(expected);
+    expect(sentence).toMatch(/That began at \d\.\d s, after kill n1 at 2\.0 s\. The last error: .*status 500/);
+  });
+
+  it.each([1, 2, 3])('even a replicated one, if it fails one request in ten (seed %i)', async (seed) => {
+    const { sentence } = await runStore('bad-one-in-ten', { workload: 'unique-ids' }, { kind: 'replicated' }, seed);
+    expect(sentence).toMatch(/^generate still failed/);
+  });
+
+  it('also if its error is expected, but all that an operation gets', async () => {
+    const { sentence } = await runStore('bad-cas', {}, { expectedErrors: [/status 500/] });
+    expect(sentence).toMatch(/^cas still failed/);
+  });
+
+  it('unless the host was too busy to tell', async () => {
+    const { operations } = await runStore('bad-cas');
+    const value = { timersLateMs: { n1: 5000 }, processorWaitMs: {}, diskWriteMs: {}, pressurePercent: null };
+    const event = { process: 'nemesis', f: 'machine-load', value };
+    const machine = new MachineLoad(
+      [
+        { ...event, type: 'invoke', index: 0, time: 0 },
+        { ...event, type: 'info', index: 1, time: 100e9 },
+      ],
+      { nodesMs: 1000, controllerMs: 1000, remedy: '' },
+    );
+    expect(checkClosing(operations, machine)).toMatchObject({ valid: 'unknown', anomalies: [] });
+  });
+});
+
+describe('a correct store', () => {
+  it('passes at once, and gets its new writes only after the first final reads', async () => {
+    const { valid, closing, operations } = await runStore('ok-plain');
+    expect(valid).toBe(true);
+    expect(closing?.durationNs).toBeLessThan(2e9);
+    const beginIndex = operations.findIndex(({ f }) => f === 'closing');
+    expect(operations[beginIndex - 1]).toMatchObject({ type: 'ok', f: 'read' });
+  });
+
+  it('may back off for most of the recovery timeout', async () => {
+    const { valid, closing } = await runStore('ok-backoff');
+    expect(valid).toBe(true);
+    expect(closing?.durationNs).toBeGreaterThan(18e9);
+  });
+
+  it('may fail some requests with an expected error', async () => {
+    const { valid } = await runStore('bad-one-in-ten', {}, { expectedErrors: [/status 500/] });
+    expect(valid).toBe(true);
+  });
+
+  it('gets a warning if it stays slow', async () => {
+    const { valid, warnings } = await runStore('ok-slow', { workload: 'unique-ids' });
+    expect(valid).toBe(true);
+    expect(warnings).toContainEqual(expect.stringMatching(/^generate stayed 10 times slower/));
+  });
+
+  it.each([
+    ['conflict', undefined],
+    ['undeclared', 'serial'],
+  ])('may refuse concurrent requests with the code %s', async (code, pace) => {
+    let inFlight = 0;
+    const client = (node: TestedNode) => ({
+      async generate() {
+        const isConflict = inFlight++ > 0;
+        const id = await node.post<string>('/generate', []).finally(() => inFlight--);
+        if (isConflict) {
+          throw new Refused('try again', code);
+        }
+        return id;
+      },
+    });
+    const { valid, closing } = await runStore('ok-plain', { rate: 100 }, { clients: { 'unique-ids': client } });
+    expect([valid, closing?.window?.pace]).toEqual([true, pace]);
+  });
+});

@@ -1,0 +1,79 @@
+// A durable store with registers, logs and ids. In a `bad-` style, it is partly broken for good from
+// its first pause or restart on.
+import { randomUUID } from 'node:crypto';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { httpError, serve } from './serve.js';
+
+const style = process.env.STYLE;
+const file = '/data/journal';
+
+let faultMs = existsSync(file) ? performance.now() : null;
+let tickMs = performance.now();
+setInterval(() => {
+  if (performance.now() - tickMs > 400) {
+    faultMs = performance.now();
+  }
+  tickMs = performance.now();
+}, 200);
+
+const values = new Map();
+const logs = {};
+const commands = {
+  write: (key, value) => void values.set(key, value),
+  send(key, value) {
+    logs[key] ??= [];
+    return logs[key].push(value) - 1;
+  },
+};
+
+function commit(name, ...args) {
+  appendFileSync(file, `${JSON.stringify([name, ...args])}\n`);
+  return commands[name](...args);
+}
+
+appendFileSync(file, '');
+for (const line of readFileSync(file, 'utf8').split('\n').slice(0, -1)) {
+  const [name, ...args] = JSON.parse(line);
+  commands[name](...args);
+}
+
+const recordsFrom = (key, from) => (logs[key] ?? []).map((value, offset) => [offset, value]).slice(from);
+
+const methods = {
+  generate: () => randomUUID(),
+  read: (key) => values.get(key),
+  write: (key, value) => commit('write', key, value),
+  cas(key, from, to) {
+    const matches = values.get(key) === from;
+    if (matches) {
+      commit('write', key, to);
+    }
+    return matches;
+  },
+  send: (key, value) => commit('send', key, value),
+  poll: (cursors) => Object.fromEntries(Object.entries(cursors).map(([key, from]) => [key, recordsFrom(key, from)])),
+};
+
+/** Whether a request fails after a fault, by style. */
+const fails = {
+  'ok-backoff': (name) => name === 'cas' && performance.now() - faultMs < 20_000,
+  'bad-nine-in-ten': () => Math.random() < 0.9,
+  'bad-one-in-ten': () => Math.random() < 0.1,
+  'bad-cas': (name) => name === 'cas',
+  'bad-reads': (name) => name === 'read',
+  'bad-partition': (name, key) => name === 'send' && key === 'k4',
+  'bad-key': (name, key) => name === 'write' && key === 'k2',
+};
+
+async function handle(name, args) {
+  if (faultMs !== null && fails[style]?.(name, ...args)) {
+    throw httpError(500);
+  }
+  if (faultMs !== null && style === 'ok-slow') {
+    await sleep(1500);
+  }
+  return methods[name](...args);
+}
+
+serve(Object.fromEntries(Object.keys(methods).map((name) => [name, (...args) => handle(name, args)])));
