@@ -207,8 +207,8 @@ export const closing = v.object({
   window: v.nullable(
     v.object({
       served: v.number(),
-      /** Present if operations had to be sent one at a time, and for `light` also slowly. */
-      pace: v.optional(v.picklist(['serial', 'light'])),
+      /** Whether failures made the load fall back to one operation at a time. */
+      isReduced: v.boolean(),
       /** The nodes that served nothing in the window, and the kinds that no longer succeeded. */
       untestedNodes: strings,
       untestedKinds: strings,

@@ -1,7 +1,7 @@
 // Whether the system served the final reads, and then its ordinary workload. The controller records
 // an `unread` or a `closing` event with what still failed, and this file says since when.
 
-import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
+import { formatCount, formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
 import type { FailingOperation } from '../../history/event-values.ts';
 import { type HarnessEvent, lastEvent } from '../../history/events.ts';
@@ -70,7 +70,7 @@ function reportFailures(
 export const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 function describeShare({ f, node, key, failed, attempted }: FailingOperation): string {
-  return `${failed} of ${plural(attempted, 'call')} of ${f}${key === undefined ? '' : ` for ${key}`} on ${node}`;
+  return `${formatCount(failed)} of ${plural(attempted, 'call')} of ${f}${key === undefined ? '' : ` for ${key}`} on ${node}`;
 }
 
 /** The failures of one kind, back to a series of successes that is ten times their usual gap. */
@@ -111,9 +111,9 @@ export function closingWarnings(history: readonly Operation[]): string[] {
   if (closing?.value.window == null) {
     return [];
   }
-  const { pace, untestedNodes, untestedKinds } = closing.value.window;
+  const { isReduced, untestedNodes, untestedKinds } = closing.value.window;
   return [
-    ...(pace === undefined ? [] : [paceWarnings[pace]]),
+    ...(isReduced ? [reducedLoadWarning] : []),
     ...untestedNodes.map((node) => `${node} served only probes and final reads after the faults`),
     ...untestedKinds.map((f) => `no ${f} succeeded in the closing phase, so its recovery was not tested`),
     ...slowKinds(closing, history).map(
@@ -122,12 +122,8 @@ export function closingWarnings(history: readonly Operation[]): string[] {
   ];
 }
 
-const paceWarnings = {
-  serial:
-    "concurrent operations were refused after the faults, so recovery was tested with one at a time: for a conflict, throw `new Refused(reason, 'conflict')`",
-  light:
-    'after the faults, only a light load was served without errors: the system has lost capacity, or --rate is too high',
-};
+const reducedLoadWarning =
+  "operations kept failing after the faults, so recovery was shown only with one at a time: the system is slow to recover or has lost capacity, --rate is too high, or a conflict needs `new Refused(reason, 'conflict')`";
 
 const slowdown = 10;
 const slowNs = 250e6;

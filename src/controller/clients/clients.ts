@@ -77,6 +77,8 @@ const lightRate = 10;
 export interface ClosingLoad {
   readonly nodes: readonly string[];
   readonly pace: Pace;
+  /** The most operations that an `eager` load starts together. */
+  readonly batchSize: number;
 }
 
 /**
@@ -316,7 +318,7 @@ export class Clients {
   #startDueOperations(): void {
     const pace = this.#closing?.pace;
     if (pace === 'eager' && this.#areAllIdle) {
-      this.#dueCount ||= 1;
+      this.#dueCount ||= Math.min(this.#closing!.batchSize, this.#workers.length);
     }
 
     const mayOverlap = pace !== 'serial' && pace !== 'light';

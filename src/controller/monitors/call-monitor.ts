@@ -15,8 +15,6 @@ export interface Call {
   readonly outcome: CallOutcome;
   /** On the cluster's clock. */
   readonly beginNs: number;
-  /** Whether another operation was in flight at some time during this one. */
-  readonly wasConcurrent: boolean;
 }
 
 /** Pairs invocations with completions during a run, and remembers what the load consisted of. */
@@ -29,9 +27,8 @@ export class CallMonitor {
   readonly #traits: TraitTable;
   readonly #pending = new Map<
     NewOperation['process'],
-    { readonly invocation: NewOperation; readonly beginNs: number; readonly soleNumber: number | null }
+    { readonly invocation: NewOperation; readonly beginNs: number }
   >();
-  #invocationCount = 0;
   /** Null during the load. */
   #listener: ((call: Call) => void) | null = null;
   /** The `loadCount` at the first and the last write of each key. */
@@ -48,13 +45,11 @@ export class CallMonitor {
       return;
     }
     if (type === 'invoke') {
-      this.#invocationCount++;
-      const soleNumber = this.#pending.size === 0 ? this.#invocationCount : null;
-      this.#pending.set(process, { invocation: operation, beginNs: this.#clock.nowNs(), soleNumber });
+      this.#pending.set(process, { invocation: operation, beginNs: this.#clock.nowNs() });
       return;
     }
 
-    const { invocation, beginNs, soleNumber } = this.#pending.get(process)!;
+    const { invocation, beginNs } = this.#pending.get(process)!;
     this.#pending.delete(process);
     if (this.#listener === null) {
       this.#countLoad(invocation, operation);
@@ -68,7 +63,6 @@ export class CallMonitor {
       keys: this.#traits.keysOf(invocation),
       outcome: this.#traits.outcomeOf(operation),
       beginNs,
-      wasConcurrent: soleNumber !== this.#invocationCount,
     });
   }
 

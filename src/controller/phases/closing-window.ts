@@ -9,8 +9,12 @@ export interface WindowGoal {
   /** The number of operations to serve. */
   readonly size: number;
   readonly minDurationNs: number;
-  /** After this time without a failure, a slow or idle workload has shown all that it can. */
+  /**
+   * After this time without a failure, a slow workload has shown enough if it has `minSize`
+   * operations. One that does not gets `maxFactor` times as long.
+   */
   readonly maxDurationNs: number;
+  readonly minSize: number;
   /** Each node must serve an operation, each kind must succeed, and each key must be written. */
   readonly nodes: readonly string[];
   readonly kinds: readonly string[];
@@ -18,7 +22,9 @@ export interface WindowGoal {
 }
 
 /** A workload may be done with a kind or a key. A window gives those up at this many sizes. */
-const maxSizes = 3;
+const maxFactor = 3;
+/** A key that is still in use is written within this many operations for each long-lived key. */
+const operationsPerKey = 20;
 
 export class ClosingWindow {
   served = 0;
@@ -27,8 +33,8 @@ export class ClosingWindow {
   readonly kinds: Set<string>;
   readonly #keys: Set<string>;
 
-  readonly #goal: WindowGoal;
-  readonly #beginNs: number;
+  #goal: WindowGoal;
+  #beginNs: number;
   readonly #servedRoutes = new Set<string>();
   /** The tolerated errors of each route that has not been served. */
   readonly #errorsByRoute = new Map<string, Call[]>();
@@ -41,8 +47,15 @@ export class ClosingWindow {
     this.#keys = new Set(goal.keys);
   }
 
-  get hasSize(): boolean {
-    return this.served >= this.#goal.size;
+  /** Begins anew. What was served before need not come again, unless it is what has `failed`. */
+  restart(goal: WindowGoal, beginNs: number, failed?: Call): void {
+    this.#goal = goal;
+    this.#beginNs = beginNs;
+    this.served = 0;
+    if (failed !== undefined) {
+      this.nodes.add(failed.node);
+      this.kinds.add(failed.f);
+    }
   }
 
   /** Counts a success or a normal refusal. */
@@ -62,14 +75,14 @@ export class ClosingWindow {
   }
 
   /**
-   * Counts an error that is no failure, but no service either, such as an expected 503. Others may
-   * block one node's clients or one key for long, but not all.
+   * Counts an error that is no failure, but no service either, such as an expected 503. Other clients
+   * may keep one node or one key from being served for long, but not all.
    */
-  addTolerated(call: Call, { isBlocked }: { readonly isBlocked: boolean }): void {
+  addTolerated(call: Call, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
     if (!this.#goal.kinds.includes(call.f)) {
       return;
     }
-    const routes = isBlocked ? [call.f] : routesOf(call);
+    const routes = dependsOnOthers ? [call.f] : routesOf(call);
     for (const route of routes.filter((each) => !this.#servedRoutes.has(each))) {
       addToList(this.#errorsByRoute, route, call);
     }
@@ -80,18 +93,26 @@ export class ClosingWindow {
     return [...new Set([...this.#errorsByRoute.values()].filter(({ length }) => length >= minFailedAttempts).flat())];
   }
 
-  /** Whether more operations would add no evidence. */
-  isComplete(nowNs: number): boolean {
-    const { size, minDurationNs, maxDurationNs } = this.#goal;
-    const durationNs = nowNs - this.#beginNs;
-    if (durationNs >= maxDurationNs) {
-      return true;
-    }
-    if (durationNs < minDurationNs || !this.hasSize || this.nodes.size > 0) {
+  get hasSize(): boolean {
+    return this.served >= this.#goal.size;
+  }
+
+  get #hasEnoughOperations(): boolean {
+    const { size, keys } = this.#goal;
+    if (!this.hasSize || this.nodes.size > 0) {
       return false;
     }
-    const lacksNothing = this.kinds.size + this.#keys.size + this.#errorsByRoute.size === 0;
-    return lacksNothing || (this.served >= maxSizes * size && this.unservedCalls().length === 0);
+    const lacksKeys = this.#keys.size > 0 && this.served < operationsPerKey * keys.length;
+    const lacksNothing = !lacksKeys && this.kinds.size === 0 && this.#errorsByRoute.size === 0;
+    return lacksNothing || (this.served >= maxFactor * size && this.unservedCalls().length === 0);
+  }
+
+  /** Whether more load would add no evidence. */
+  isComplete(nowNs: number): boolean {
+    const { minSize, minDurationNs, maxDurationNs } = this.#goal;
+    const durationNs = nowNs - this.#beginNs;
+    const isTimeUp = durationNs >= (this.served >= minSize ? 1 : maxFactor) * maxDurationNs;
+    return isTimeUp || (durationNs >= minDurationNs && this.#hasEnoughOperations);
   }
 }
 

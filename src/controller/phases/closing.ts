@@ -24,7 +24,7 @@ const minWindowSize = 66;
 /** After a failure there are many tries, so each needs this size and duration. */
 const maxWindowSize = 400;
 const retryWindowMs = 10_000;
-/** The first window has a fifth of the load's operations, and a tenth of its time up to this. */
+/** The first window has a fifth of the load's operations, and 5 % of its time up to this. */
 const maxFirstWindowMs = 1500;
 
 /** A single late failure may be the last broken connection of a pool. */
@@ -58,48 +58,55 @@ export async function applyClosingLoad(run: Run, nodes: readonly string[]): Prom
 
 class WindowSearch implements ClosingLoad {
   readonly nodes: readonly string[];
+  readonly batchSize: number;
   pace: Pace = 'eager';
 
   readonly #run: Run;
   readonly #beginNs: number;
   readonly #deadline: Deadline;
   readonly #retryGoal: WindowGoal;
-  #window: ClosingWindow;
+  readonly #window: ClosingWindow;
 
   readonly #calls: Call[] = [];
   readonly #failures: Call[] = [];
-  /** The kinds of the failures that came after the deadline. */
-  readonly #lateFailures: FailedRequest['kind'][] = [];
+  /** The number of failures after the deadline. */
+  #lateCount = 0;
 
   constructor(run: Run, nodes: readonly string[]) {
     const { calls, cluster, options } = run;
     const { timeLimitMs, recoveryTimeoutMs, rate } = options;
     this.nodes = nodes;
+    // Replication is cheaper in batches, while a service may take one for an overload.
+    this.batchSize = options.system.kind === 'replicated' ? Infinity : 1;
     this.#run = run;
     this.#beginNs = cluster.clock.nowNs();
     this.#deadline = run.machine.deadline(recoveryTimeoutMs);
 
     const goal = {
       size: Math.max(minWindowSize, Math.min(maxWindowSize, calls.loadCount / 5)),
-      minDurationNs: Math.min(maxFirstWindowMs, timeLimitMs / 10) * 1e6,
-      maxDurationNs: Math.max(recoveryTimeoutMs * 1e6, ((2 * minWindowSize) / rate) * 1e9),
+      minDurationNs: Math.min(maxFirstWindowMs, timeLimitMs / 20) * 1e6,
+      maxDurationNs: Math.max(recoveryTimeoutMs, (2000 * minWindowSize) / rate) * 1e6,
+      minSize: 0,
       nodes,
       kinds: [...calls.loadKinds],
       keys: calls.longLivedKeys(),
     };
     this.#window = new ClosingWindow(goal, this.#beginNs);
-    this.#retryGoal = { ...goal, size: maxWindowSize, minDurationNs: Math.min(retryWindowMs, timeLimitMs) * 1e6 };
+    this.#retryGoal = {
+      ...goal,
+      size: maxWindowSize,
+      minSize: minWindowSize,
+      minDurationNs: Math.min(retryWindowMs, timeLimitMs) * 1e6,
+    };
   }
 
   async search(): Promise<ClosingValue> {
     const { calls, cluster, options } = this.#run;
     const unsubscribe = calls.subscribe((call) => this.#observe(call));
 
-    while (!this.#isOver && this.#lateFailures.length < minLateFailures) {
+    while (!this.#isOver && this.#lateCount < minLateFailures) {
       const failureCount = this.#failures.length + failuresPerPause;
-      await this.#loadUntil(
-        () => this.#failures.length >= failureCount || this.#lateFailures.length >= minLateFailures,
-      );
+      await this.#loadUntil(() => this.#failures.length >= failureCount || this.#lateCount >= minLateFailures);
       if (this.#failures.length >= failureCount && !this.#deadline.isExpired()) {
         const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
         await sleep(
@@ -108,15 +115,6 @@ class WindowSearch implements ClosingLoad {
         );
         this.#restartWindow();
       }
-    }
-
-    // The run's own load may be more than the system can take, and that is not its fault.
-    if (!this.#isOver && this.#lateFailures.every((kind) => this.#mayComeFromLoad(kind))) {
-      const failureCount = this.#failures.length;
-      await sleep(cluster.clock, options.opTimeoutMs[1]);
-      this.pace = 'light';
-      this.#restartWindow();
-      await this.#loadUntil(() => this.#failures.length > failureCount);
     }
 
     unsubscribe();
@@ -146,29 +144,39 @@ class WindowSearch implements ClosingLoad {
       await sleep(cluster.clock, Math.min(100, 1 + (this.#nowNs - startNs) / 20e6));
     }
 
-    const window = this.#window;
+    const failureCount = this.#failures.length;
     await clients.stop();
     // Waiting for those operations is no part of a new window.
-    if (this.#window !== window) {
+    if (this.#failures.length > failureCount) {
       this.#restartWindow();
     }
   }
 
   #observe(call: Call): void {
-    const { options } = this.#run;
-    if (call.outcome === 'unsent') {
-      return;
-    }
     this.#calls.push(call);
-
-    const failure = call.outcome === 'failed' ? this.#toFailedRequest(call) : undefined;
-    const isDeclared = failure !== undefined && isExpected(failure, options.system.expectedErrors);
-    const isBlocked = failure?.kind === 'timeout' && failure.mayBlock;
-    if (failure === undefined || (isDeclared && failure.kind === 'other')) {
+    if (call.outcome === 'failed') {
+      this.#addError(call);
+    } else if (call.outcome !== 'unsent') {
       this.#addServed(call);
-    } else if (isDeclared || call.completion.error?.idleConnection || isBlocked) {
-      this.#window.addTolerated(call, { isBlocked });
-      this.#slowDown();
+    }
+    if (this.pace === 'eager' && (this.#window.hasSize || this.#calls.length >= maxWindowSize)) {
+      this.pace = 'ordinary';
+    }
+  }
+
+  #addError(call: Call): void {
+    const { options, traits } = this.#run;
+    const { completion } = call;
+    const failure = this.#toFailedRequest(call);
+    const isDeclared = isExpected(failure, options.system.expectedErrors);
+    // A normal refusal may leave the outcome unknown, as that of an expired session does.
+    const isRefusal = traits.outcomeOf({ ...completion, type: 'fail' }) === 'declined';
+    const dependsOnOthers = isRefusal || (failure.kind === 'timeout' && failure.mayBlock);
+
+    if (isDeclared && failure.kind === 'other') {
+      this.#addServed(call);
+    } else if (isDeclared || dependsOnOthers || completion.error?.idleConnection) {
+      this.#window.addTolerated(call, { dependsOnOthers });
     } else {
       this.#addFailure(call, failure);
     }
@@ -180,9 +188,6 @@ class WindowSearch implements ClosingLoad {
     for (const key of call.keys.filter((each) => failingKeys.has(each))) {
       failingKeys.set(key, failingKeys.get(key)! - 1);
     }
-    if (this.#window.hasSize) {
-      this.#slowDown();
-    }
   }
 
   #addFailure(call: Call, { kind, message }: FailedRequest): void {
@@ -190,36 +195,36 @@ class WindowSearch implements ClosingLoad {
     this.#failures.push(call);
     const isLate = call.beginNs - this.#beginNs > this.#run.options.recoveryTimeoutMs * 1e6;
     if (isLate && this.#deadline.isExpired()) {
-      this.#lateFailures.push(kind);
+      this.#lateCount++;
     }
     for (const key of call.keys) {
       this.#run.failingKeys.set(key, keyRecoveryCount);
     }
 
-    this.#restartWindow();
-    this.#slowDown();
-    // A refusal may be a conflict that nobody has declared. Without concurrency, it cannot be.
-    if (kind === 'other' && call.wasConcurrent) {
-      this.pace = 'serial';
+    this.#restartWindow(call);
+    this.pace = this.#paceAfter(kind);
+  }
+
+  /**
+   * The run's own load may be the reason for failures, through conflicts that nobody has declared
+   * or through overload. So if they go on, the load gets lighter. That does not apply to a
+   * service's 5xx or lost connection, which no load excuses.
+   */
+  #paceAfter(kind: FailedRequest['kind']): Pace {
+    const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;
+    const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
+    const mayComeFromLoad = system.kind === 'replicated' || kind === 'timeout' || kind === 'other';
+    if (!mayComeFromLoad || elapsedMs < Math.min(timeLimitMs, recoveryTimeoutMs / 3)) {
+      return 'ordinary';
     }
+    return elapsedMs < (2 * recoveryTimeoutMs) / 3 ? 'serial' : 'light';
   }
 
-  #restartWindow(): void {
-    this.#window = new ClosingWindow(this.#retryGoal, this.#nowNs);
+  #restartWindow(failed?: Call): void {
+    this.#window.restart(this.#retryGoal, this.#nowNs, failed);
   }
 
-  #slowDown(): void {
-    if (this.pace === 'eager') {
-      this.pace = 'ordinary';
-    }
-  }
-
-  /** No load excuses a service's 5xx or lost connection, unless `expectedErrors` says so. */
-  #mayComeFromLoad(kind: FailedRequest['kind']): boolean {
-    return this.#run.options.system.kind === 'replicated' || kind === 'timeout' || kind === 'other';
-  }
-
-  #toFailedRequest({ invocation, completion, node, outcome, beginNs }: Call): FailedRequest | undefined {
+  #toFailedRequest({ invocation, completion, node, outcome, beginNs }: Call): FailedRequest {
     const { cluster, options } = this.#run;
     const request = {
       invocation: { ...invocation, index: 0 },
@@ -232,7 +237,7 @@ class WindowSearch implements ClosingLoad {
     };
     // The user's patterns also match what only the server knows about an error.
     const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
-    return failedRequests([request], serverErrors, redact)[0];
+    return failedRequests([request], serverErrors, redact)[0]!;
   }
 
   #result(): ClosingValue {
@@ -249,8 +254,8 @@ class WindowSearch implements ClosingLoad {
 
     const { served, nodes, kinds } = this.#window;
     const failing = summarizeFailures(this.#window.unservedCalls(), this.#calls);
-    const pace = this.pace === 'serial' || this.pace === 'light' ? this.pace : undefined;
-    const window = { served, pace, untestedNodes: [...nodes], untestedKinds: [...kinds] };
+    const isReduced = this.pace === 'serial' || this.pace === 'light';
+    const window = { served, isReduced, untestedNodes: [...nodes], untestedKinds: [...kinds] };
     return { durationNs, failing, window: failing.length === 0 ? window : null };
   }
 }

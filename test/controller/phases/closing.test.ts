@@ -87,9 +87,9 @@ describe('a correct store', () => {
   });
 
   it.each([
-    ['conflict', undefined],
-    ['undeclared', 'serial'],
-  ])('may refuse concurrent requests with the code %s', async (code, pace) => {
+    ['conflict', false],
+    ['undeclared', true],
+  ])('may refuse concurrent requests with the code %s', async (code, isReduced) => {
     let inFlight = 0;
     const client = (node: TestedNode) => ({
       async generate() {
@@ -102,6 +102,6 @@ describe('a correct store', () => {
       },
     });
     const { valid, closing } = await runStore('ok-plain', { rate: 100 }, { clients: { 'unique-ids': client } });
-    expect([valid, closing?.window?.pace]).toEqual([true, pace]);
+    expect([valid, closing?.window?.isReduced]).toEqual([true, isReduced]);
   });
 });
