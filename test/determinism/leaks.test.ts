@@ -14,8 +14,8 @@ const withoutPorts = ['raft/environment.ts'];
 const simulated = reachableFrom(
   ['controller/run.ts', 'cluster/sim/sim-cluster.ts', 'node/raft.ts', 'history/writer.ts'],
   // The checkers that decide whether final reads have converged are pure. That module only adds
-  // time and memory limits for the others.
-  [...withoutPorts, 'controller/check/workload-checkers.ts'],
+  // time and memory limits for the others. The watchdog only gets heartbeats, and returns nothing.
+  [...withoutPorts, 'controller/check/workload-checkers.ts', 'base/subprocess/watchdog.ts'],
 );
 
 /** The files that use real time, randomness or I/O on purpose, with the reason. */

@@ -9,6 +9,7 @@ import type { Operation } from '../../history/operation.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import { abbreviate, type CheckerResult, formatList } from '../verdict.ts';
 import { type Request, requestsOf } from './failed-requests.ts';
+import { finalRestartIndex } from './final-restart.ts';
 import type { MachineLoad } from './machine.ts';
 import { noticedFaults } from './timeline.ts';
 
@@ -97,7 +98,8 @@ function lastFailures({ node, f, key, code, failed, attempted }: FailingOperatio
 }
 
 function describeOnset(first: Request | undefined, history: readonly Operation[]): string[] {
-  if (first === undefined) {
+  // After the final restart, the anomaly names that instead of a fault.
+  if (first === undefined || finalRestartIndex(history) >= 0) {
     return [];
   }
   const fault = noticedFaults(history).findLast((each) => each.startTime <= first.endNs);
@@ -105,7 +107,7 @@ function describeOnset(first: Request | undefined, history: readonly Operation[]
   return [`That began at ${formatElapsed(first.endNs)}, ${cause ?? 'before any fault'}.`];
 }
 
-/** Says what the window left open. The sentences have no figures, so that a swarm can group them. */
+/** Says what the window left open, without counts, so that a swarm can group the sentences. */
 export function closingWarnings(history: readonly Operation[]): string[] {
   const closing = lastEvent(history, 'closing');
   if (closing?.value.window == null) {

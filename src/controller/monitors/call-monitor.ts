@@ -66,7 +66,7 @@ export class CallMonitor {
     });
   }
 
-  /** Ends the count of the load, and reports each completed operation until the result is called. */
+  /** Ends the count of the load, and reports each operation. Returns a function to stop. */
   subscribe(listener: (call: Call) => void): () => void {
     this.#listener = listener;
     return () => {

@@ -75,8 +75,8 @@ export class ClosingWindow {
   }
 
   /**
-   * Counts an error that is no failure, but no service either, such as an expected 503. Other clients
-   * may keep one node or one key from being served for long, but not all.
+   * Counts an error that is no failure, but no service either, such as an expected 503. Other
+   * clients may keep one node or one key from being served for long, but not all.
    */
   addTolerated(call: Call, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
     if (!this.#goal.kinds.includes(call.f)) {

@@ -134,7 +134,22 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalSt
   const outcome = await readNodes(run, nodes);
   unsubscribe();
   const hasFailingReads = outcome === 'unresponsive' && nodes.length > 0 && recordUnread(run, calls, beginNs);
+  const areLevel = await awaitReplicas(run, nodes, outcome);
 
+  // An invariant may depend on work that a node which has not recovered still has to do.
+  const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
+  const checksHold = !(run.options.system.hasFinalChecks && areAllUp) || (await runFinalChecks(run));
+  if (hasFailingReads || !areLevel || !checksHold) {
+    return 'failed';
+  }
+  if (outcome === 'converged' && areAllUp && run.workload.subscriptions !== undefined) {
+    return (await awaitSubscriptions(run, () => readNodes(run, nodes))) ? 'complete' : 'failed';
+  }
+  return outcome === 'converged' ? 'complete' : 'inconclusive';
+}
+
+/** Resolves to whether all nodes have caught up, by the final reads and by their `status`. */
+async function awaitReplicas(run: Run, nodes: readonly string[], outcome: ConvergenceOutcome): Promise<boolean> {
   // If the reads have already waited for a replica in vain, a second wait would add nothing.
   const hasWaitedInVain = outcome !== 'converged' && outcome !== 'unresponsive';
   const isCaughtUp = !hasWaitedInVain && (await awaitCommitIndexes(run, nodes));
@@ -144,17 +159,7 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalSt
   const replicas = nodes.filter((node) => run.replicas.nodes.has(node));
   const mayCompare = replicas.length > 0 && (isCaughtUp || run.replicas.hasDiverged);
   const areLevel = !mayCompare || (await compareReplicas(run, replicas));
-
-  // An invariant may depend on work that a node which has not recovered still has to do.
-  const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
-  const checksHold = !(run.options.system.hasFinalChecks && areAllUp) || (await runFinalChecks(run));
-  if (hasFailingReads || !isCaughtUp || !areLevel || !checksHold) {
-    return 'failed';
-  }
-  if (outcome === 'converged' && areAllUp && run.workload.subscriptions !== undefined) {
-    return (await awaitSubscriptions(run, () => readNodes(run, nodes))) ? 'complete' : 'failed';
-  }
-  return outcome === 'converged' ? 'complete' : 'inconclusive';
+  return isCaughtUp && areLevel;
 }
 
 const minReadAttempts = 3;

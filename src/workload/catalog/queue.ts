@@ -77,7 +77,7 @@ class QueueRun implements WorkloadRun {
    * Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every
    * node.
    */
-  async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
+  async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     const { clock, random } = this.#context;
     // A queue that never removes its elements would yield them until the deadline, and fill the
     // history.
@@ -88,10 +88,12 @@ class QueueRun implements WorkloadRun {
       }
       const drainResults = await Promise.all(nodes.map((node) => this.#drain(node, perform, deadline)));
       if (this.#indeterminate.size === 0 && drainResults.every((wasEmpty) => wasEmpty)) {
-        return;
+        return true;
       }
       await sleep(clock, retryDelayMs);
     }
+    // A queue that never runs empty has been read, and its checker reports the duplicates.
+    return this.#dequeuesLeft <= 0;
   }
 
   /** Drains the queue through this node. Resolves to true if the queue was already empty. */

@@ -41,7 +41,7 @@ describe('the final restart', () => {
 
   it.each([
     ['restarted-registers', '--workload rw-register:keys=1', /^INVALID.*After the final restart/s],
-    ['restarted-registers', '--option style=bad-reads', /^UNKNOWN.*reads never succeeded/s],
+    ['restarted-registers', '--option style=bad-reads', /^INVALID.*After the final restart: txn still failed/s],
     ['restarted-queue', '--option style=bad-forgets', /^VALID.*not tested: +loss of elements/s],
     ['restarted-queue', '--nemesis kill:target=all --time-limit 20', /^INVALID.*lost/s],
     ['restarted-queue', '--option style=ok-redelivers', /^VALID/],
