@@ -38,6 +38,10 @@ export interface Inspector {
   pendingWork(): readonly PendingWork[];
   /** Describes a half-open connection that may block a node. */
   findHalfOpenConnection(node: string): string | undefined;
+  /** Whether one of a node's connections is half-open, or waits for a retransmission. */
+  hasStalledConnection(node: string): boolean;
+  /** Whether a node runs a program that has served HTTP/1 requests, and listens for SIGTERM. */
+  handlesSigterm(node: string): boolean;
 }
 
 /** A request that a node is handling, or one execution of a cron job. */

@@ -8,6 +8,7 @@ import { collectEvidence } from './phases/evidence.ts';
 import { closeAndReadAgain, readFinalState, recover, restartAndReadAgain } from './phases/finish.ts';
 import { awaitPendingWork } from './phases/hangs.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
+import { shutDownGracefully } from './phases/shutdown.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
@@ -42,7 +43,10 @@ export async function executeRun(context: RunContext): Promise<void> {
       // An incomplete run has failed already, and a restart would end what hangs.
       const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
       const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));
-      if (isComplete && hasEnded) {
+      const wasShutDown = isComplete && (await shutDownGracefully(run));
+      const hasRestarted = isComplete && hasEnded && (await restartAndReadAgain(run));
+      // A clean exit may have flushed what a kill would lose, so the kill needs new writes.
+      if (wasShutDown && hasRestarted && (await closeAndReadAgain(run, recoveredNodes, 'complete'))) {
         await restartAndReadAgain(run);
       }
     }

@@ -65,6 +65,8 @@ const eventSchemas = {
   closing: values.closing,
   /** Requests or cron jobs did not end, in a long wait after the final reads. */
   hangs: v.object({ waitedMs: v.number(), hangs: v.array(values.hang) }),
+  /** Spans the final SIGTERM. Names the nodes that TCP kept waiting when the grace period ended. */
+  'final-shutdown': v.object({ withStalledConnection: v.array(v.string()) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
   'final-restart': v.array(v.string()),
   /** Warnings about what the run skipped, because the cluster does not support it. */

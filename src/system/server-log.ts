@@ -10,6 +10,7 @@ export class ServerLog {
   /** The requests that have no complete response, unless their clients have left. */
   readonly unanswered = new Set<{ readonly acceptedNs: number }>();
   readonly closedPorts = new Set<number>();
+  hasSigtermListener = (): boolean => false;
   /** Describes what keeps the process alive. Null unless it is a Node.js program with a server. */
   describeHandles: (() => readonly string[]) | null = null;
 

@@ -21,6 +21,8 @@ async function resultsOf(name: string, style: string, scenario: string) {
 
 it.each([
   ['ok-graceful', [], 'graceful shutdowns'],
+  ['ok-draining', [], 'graceful shutdowns'],
+  ['bad-ignores', ['shutdown-timeout'], '1 server'],
   ['ok-abrupt', [], 'No error was unexplained'],
   ['bad-early-exit', ['dropped-request'], 'cut off'],
   ['bad-pool-first', ['dropped-request'], 'the pool is closed'],
@@ -30,12 +32,12 @@ it.each([
   const { kinds, summary, warnings } = await resultsOf('deployed', style, 'deployment');
   expect(kinds).toEqual(expected);
   expect(summary).toMatch(text);
-  expect(warnings?.includes(abruptExitWarning)).toBe(style === 'ok-abrupt');
+  expect(warnings?.includes(abruptExitWarning)).toBe(style === 'ok-abrupt' || style === 'bad-ignores');
 });
 
 it.each([
-  ['bad-early-exit', /cause: n1 exits before it has answered all requests, at \S*deployed.js:34 /],
-  ['bad-cut-off', /cause: n1 destroys a connection .* at \S*deployed.js:37 /],
+  ['bad-early-exit', /cause: n1 exits before it has answered all requests, at \S*deployed.js:39 /],
+  ['bad-cut-off', /cause: n1 destroys a connection .* at \S*deployed.js:42 /],
   ['bad-no-exit', /cause: n1 is kept alive by 1 timer from \S*deployed.js:27 /],
 ])('names the line that spoils the shutdown of %s', (style, cause) =>
   withDirectory(async (directory) => {
@@ -46,6 +48,16 @@ it.each([
     expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(cause);
   }),
 );
+
+it.each([
+  ['ok-graceful', []],
+  ['bad-fin', ['no-recovery']],
+  // Only the processes that lived through the faults cannot exit.
+  ['bad-leak', ['shutdown-timeout']],
+])('a driver in the style %s, whose responses are cut, gives %j', async (style, expected) => {
+  const { kinds, valid } = await resultsOf('driver', style, 'cut-responses');
+  expect([kinds, valid]).toEqual([expected, expected.length === 0]);
+});
 
 it.skipIf(!needsSimulatedRedis()).each([
   ['ok-fallback', 'optional-outage', []],

@@ -4,7 +4,7 @@
 import { formatCount, formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
 import type { FailingOperation } from '../../history/event-values.ts';
-import { type HarnessEvent, lastEvent } from '../../history/events.ts';
+import { eventsOf, type HarnessEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import { abbreviate, type CheckerResult, formatList } from '../verdict.ts';
@@ -109,7 +109,8 @@ function describeOnset(first: Request | undefined, history: readonly Operation[]
 
 /** Says what the window left open, without counts, so that a swarm can group the sentences. */
 export function closingWarnings(history: readonly Operation[]): string[] {
-  const closing = lastEvent(history, 'closing');
+  // A later closing phase has only processes that no fault has hit.
+  const [closing] = eventsOf(history, 'closing');
   if (closing?.value.window == null) {
     return [];
   }

@@ -1,7 +1,7 @@
-// A run reads its final state up to three times: after the faults, after the closing phase, and
+// A run reads its final state several times: after the faults, after the closing phase, and
 // after a restart of all nodes. The system's guarantees must hold each time.
 
-import { isEvent } from '../../history/events.ts';
+import { isEvent, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
 import type { Validity } from '../verdict.ts';
@@ -25,17 +25,21 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
       return whole;
     }
 
-    const restartIndex = finalRestartIndex(history);
-    const earlier = [history.findIndex((operation) => isEvent(operation, 'closing')), restartIndex]
-      .filter((index) => index >= 0)
-      .map((index) => checker(history.slice(0, index)));
+    const ends = history.flatMap((operation, index) =>
+      isEventStart(operation, 'closing') || isEventStart(operation, 'final-restart') ? [index] : [],
+    );
+    const earlier = ends.map((index) => checker(history.slice(0, index)));
     const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);
     const decisive = firstThatIs(false) ?? firstThatIs('unknown') ?? whole;
-    if (decisive !== whole || restartIndex < 0 || earlier.at(-1)?.valid !== true) {
+    const untilRestart = earlier.slice(0, ends.indexOf(finalRestartIndex(history)) + 1);
+    if (untilRestart.includes(decisive) || untilRestart.at(-1)?.valid !== true) {
       return decisive;
     }
 
     const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;
-    return { ...whole, anomalies: whole.anomalies.map((each) => ({ ...each, sentence: explain(each.sentence) })) };
+    return {
+      ...decisive,
+      anomalies: decisive.anomalies.map((each) => ({ ...each, sentence: explain(each.sentence) })),
+    };
   };
 }

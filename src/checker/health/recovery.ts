@@ -4,7 +4,7 @@
 import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
-import { type HarnessEvent, isEventStart, lastEvent } from '../../history/events.ts';
+import { eventsOf, type HarnessEvent, isEventStart, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isUnsent } from '../../history/operation-traits.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
@@ -136,7 +136,7 @@ function successfulRecovery(
   if (restartIndex < 0) {
     const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
     const subject = damageWarnings(history).length === 0 ? 'node' : 'undamaged node';
-    const window = lastEvent(history, 'closing')?.value.window;
+    const window = eventsOf(history, 'closing')[0]?.value.window;
     const served = window ? `, and then ${plural(window.served, 'operation')} in a row were served` : '';
     const reason = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}${served}`;
     return {

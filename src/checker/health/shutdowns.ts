@@ -1,10 +1,9 @@
-// A program that closes its server after SIGTERM means to stop gracefully. It must answer the
-// requests that it has accepted, and exit within the grace period. Only a simulation sees the
-// server close, and a shutdown after any other fault is not checked: it may wait for a connection
-// that the fault has broken.
+// A program that handles SIGTERM must exit within the grace period. If it closes its server, it
+// must also answer the requests that it has accepted. Under load, a shutdown is not checked after
+// another fault, whose effects may not be over. The final one, after the recovery, always is.
 
 import { formatElapsed, plural } from '../../base/format.ts';
-import { eventsOf, type HarnessEvent, lastEvent } from '../../history/events.ts';
+import { eventsOf, type HarnessEvent, isEvent, lastEvent } from '../../history/events.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import type { ServiceRun } from './errors.ts';
 import { describeError, type FailedRequest, messagePattern } from './failed-requests.ts';
@@ -27,18 +26,27 @@ function undisturbedShutdowns({ history, disruptions }: ServiceRun): Shutdown[] 
     });
 }
 
+function finalShutdowns({ history }: ServiceRun) {
+  const end = lastEvent(history, 'final-shutdown');
+  const startIndex = history.find((operation) => isEvent(operation, 'final-shutdown'))?.index ?? Infinity;
+  return eventsOf(history, 'shutdown')
+    .filter(({ index }) => index > startIndex)
+    .map((event) => ({ ...toShutdown(event), isStalled: end?.value.withStalledConnection.includes(event.value.node) }));
+}
+
 /** Returns null if the run had no graceful shutdown to check. */
 export function checkShutdowns(run: ServiceRun): CheckerResult | null {
-  const shutdowns = undisturbedShutdowns(run).filter(({ closedServer }) => closedServer);
+  const underLoad = undisturbedShutdowns(run).filter(({ closedServer, wasKilled }) => closedServer || wasKilled);
+  const shutdowns = [...underLoad, ...finalShutdowns(run).filter(({ isStalled }) => !isStalled)];
   if (shutdowns.length === 0) {
     return null;
   }
 
   const anomalies = new AnomalyCollector();
   for (const shutdown of shutdowns) {
-    const { node, index, beginNs, durationNs, wasKilled } = shutdown;
-    const subject = `${node} got SIGTERM at ${formatElapsed(beginNs)} and closed its server`;
-    for (const failure of [...droppedBy(shutdown, run), ...failedBy(shutdown, run)]) {
+    const { node, index, beginNs, durationNs, wasKilled, closedServer } = shutdown;
+    const subject = `${node} got SIGTERM at ${formatElapsed(beginNs)}${closedServer ? ' and closed its server' : ''}`;
+    for (const failure of closedServer ? [...droppedBy(shutdown, run), ...failedBy(shutdown, run)] : []) {
       const { invocation, completion, kind, endNs } = failure;
       const outcome = `${kind === 'status' ? 'failed' : 'cut off'} a request that it had accepted`;
       anomalies.add('dropped-request', completion.index, () => ({
@@ -49,7 +57,9 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
     }
 
     // An overloaded node has a backlog of requests that their clients have given up on.
-    const hasBacklog = run.history.some(({ error, time = 0 }) => error?.code === 'timeout' && time < beginNs);
+    const hasBacklog =
+      underLoad.includes(shutdown) &&
+      run.history.some(({ error, time = 0 }) => error?.code === 'timeout' && time < beginNs);
     if (wasKilled && !hasBacklog) {
       anomalies.add('shutdown-timeout', index, () => ({
         sentence: `${subject}, but had to be killed ${formatElapsed(durationNs)} later${describeHandles(shutdown)}.`,
@@ -58,7 +68,7 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
       }));
     }
   }
-  const reason = `${plural(shutdowns.length, 'graceful shutdown')} dropped no request`;
+  const reason = `${plural(shutdowns.length, 'graceful shutdown')} ${underLoad.length > 0 ? 'dropped no request' : 'ended in time'}`;
   return anomalies.verdict({ shutdowns: shutdowns.length }, () => [true, reason]);
 }
 
@@ -110,11 +120,17 @@ function failedBy(shutdown: Shutdown, { history, successes, failures, disruption
 export const abruptExitWarning =
   'a deployment drops requests, because the program does not close its server on SIGTERM';
 
-/** Warns of dropped requests that are no anomaly. */
+const stalledExitWarning =
+  'a node did not exit after the final SIGTERM, while a fault had left one of its connections half-open or retransmitting: give the shutdown a timeout';
+
+/** Warns of dropped requests and late exits that are no anomaly. */
 export function shutdownWarnings(run: ServiceRun, { isSimulated }: { readonly isSimulated: boolean }): string[] {
   if (isSimulated) {
     const abrupt = undisturbedShutdowns(run).filter(({ closedServer }) => !closedServer);
-    return abrupt.some((shutdown) => droppedBy(shutdown, run).length > 0) ? [abruptExitWarning] : [];
+    return [
+      ...(abrupt.some((shutdown) => droppedBy(shutdown, run).length > 0) ? [abruptExitWarning] : []),
+      ...(finalShutdowns(run).some(({ isStalled }) => isStalled) ? [stalledExitWarning] : []),
+    ];
   }
   const signals = run.disruptions.filter(({ kind }) => kind === 'sigterm');
   return run.failures.some((failure) => isLost(failure) && signals.some((signal) => overlap(signal, failure)))

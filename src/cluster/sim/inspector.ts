@@ -103,6 +103,14 @@ export class SimInspector implements Inspector {
     return findHalfOpenConnection(this.#world.network, node, this.#dependencies);
   }
 
+  hasStalledConnection(node: string): boolean {
+    return this.#world.network.hasStalledSocket(node);
+  }
+
+  handlesSigterm(node: string): boolean {
+    return this.#nodes.get(node).handlesSigterm;
+  }
+
   serverErrors(originNs: number): ServerErrors {
     return new Map(this.#nodes.all().map((node) => [node.name, node.serverErrors(originNs)]));
   }

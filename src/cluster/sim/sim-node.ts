@@ -162,9 +162,9 @@ export class SimNode {
     this.#work = [...this.pendingWork, { ...work, node: name, startNs: this.#program.clock.nowNs(), isPending }];
   }
 
-  /** Whether a Node.js program has closed the clients' server since it got SIGTERM. */
-  get hasClosedServer(): boolean {
-    return this.#serverLog?.closedPorts.has(this.#program.system.port) === true;
+  get handlesSigterm(): boolean {
+    const log = this.#serverLog;
+    return this.state === 'running' && log !== null && log.describeHandles !== null && log.hasSigtermListener();
   }
 
   get #isTerminating(): boolean {
@@ -408,7 +408,7 @@ export class SimNode {
       this.#observers.onShutdown({
         node: this.name,
         durationNs: nowNs() - signalNs,
-        closedServer: this.hasClosedServer,
+        closedServer: closedPorts.has(this.#program.system.port),
         wasKilled,
         handles: wasKilled ? describeHandles() : [],
         unansweredNs: [...unanswered].map(({ acceptedNs }) => acceptedNs - signalNs),

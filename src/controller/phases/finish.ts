@@ -86,14 +86,14 @@ function isDamaged({ cluster }: Run, node: string): boolean {
 /**
  * Kills and restarts all nodes, and repeats the final reads, because a node that serves from memory
  * hides what is wrong with its files. Dependencies keep running: a service need not start without
- * its database.
+ * its database. Resolves to whether all nodes were restarted and read.
  */
-export async function restartAndReadAgain(run: Run): Promise<void> {
+export async function restartAndReadAgain(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   const isWanted = run.options.finalRestart === 'all' && run.ending.kind !== 'reads' && !run.interrupt.requested;
   // A node whose files a fault has damaged may rightly refuse to start.
   if (!isWanted || run.damagedNodes.size > 0) {
-    return;
+    return false;
   }
 
   run.context.onPhase('final restart');
@@ -103,7 +103,8 @@ export async function restartAndReadAgain(run: Run): Promise<void> {
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   endEvent(record, 'final-restart', nodes);
 
-  await readAndCheck(run, await awaitNodes(run));
+  const recoveredNodes = await awaitNodes(run);
+  return (await readAndCheck(run, recoveredNodes)) === 'complete' && recoveredNodes.length === nodes.length;
 }
 
 async function awaitNodes({

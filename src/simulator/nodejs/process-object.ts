@@ -29,9 +29,12 @@ const emitterMethods = Object.getOwnPropertyNames(EventEmitter.prototype).filter
  * process.
  */
 export function createProcessObject(simProcess: SimProcess, startup: ProgramStart): NodeJS.Process {
-  const { clock } = simProcess.machine;
+  const { clock, serverLog } = simProcess.machine;
   const emitter = new EventEmitter();
   simProcess.emit = (event, ...values) => emitter.emit(event, ...values);
+  if (serverLog) {
+    serverLog.hasSigtermListener = () => emitter.listenerCount('SIGTERM') > 0;
+  }
   const terminate = (reason: string): never => {
     simProcess.terminate(new Error(reason));
     throw new ProcessExitError(reason);

@@ -70,6 +70,8 @@ export interface MemoryNetwork {
   portsUsed(from: string, to: string): readonly number[];
   /** The host's sockets whose peers have vanished unnoticed. */
   halfOpenSockets(host: string): readonly { readonly remote: Address; readonly isServer: boolean }[];
+  /** Whether a socket of the host is half-open, or waits for a retransmission. */
+  hasStalledSocket(host: string): boolean;
   /** Kills all processes on the host. Peers see their connections close. */
   crash(host: string): void;
   /**
@@ -154,6 +156,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     traffic: (from, to) => ({ ...topology.link(from, to).traffic }),
     portsUsed: (from, to) => [...topology.link(from, to).ports],
     halfOpenSockets: (name) => [...topology.host(name).sockets.ends].filter((end) => end.isHalfOpen),
+    hasStalledSocket: (name) => [...topology.host(name).sockets.ends].some((end) => end.isStalled),
 
     crash: (name) => topology.closeAll(name, 'graceful'),
     powerLoss: (name) => {

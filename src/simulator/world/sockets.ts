@@ -220,6 +220,10 @@ export class SocketEnd implements Socket, PipeEnd {
     return isUnaware && this.#peer?.state === 'closed';
   }
 
+  get isStalled(): boolean {
+    return this.isHalfOpen || this.outbound.isStalled || this.#peer?.outbound.isStalled === true;
+  }
+
   observe(events: SocketEvents): void {
     this.#events = events;
   }

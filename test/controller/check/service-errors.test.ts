@@ -170,3 +170,17 @@ describe('a request that is lost in a graceful shutdown', () => {
   it('is none if it was on its way', () => expect(check(calls([])).kinds).toEqual([]));
   it('is none after another fault', () => expect(check([fault(paused, 2, 3), ...calls([-0.4e9])]).kinds).toEqual([]));
 });
+
+describe('a node that outlasts the final SIGTERM', () => {
+  const value = { node: 'n1', durationNs: 30e9, closedServer: true, wasKilled: true, handles: [], unansweredNs: [] };
+  const checkWith = (withStalledConnection: readonly string[]) =>
+    check([
+      fault(paused, 2, 3),
+      event('final-shutdown', 200, { withStalledConnection }),
+      event('shutdown', 230, value),
+    ]);
+
+  it('is an anomaly, even after a fault', () => expect(checkWith([]).kinds).toEqual(['shutdown-timeout']));
+  it('is a warning if TCP keeps it waiting', () =>
+    expect(checkWith(['n1'])).toMatchObject({ kinds: [], warnings: [expect.stringContaining('half-open')] }));
+});

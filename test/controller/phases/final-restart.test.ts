@@ -17,6 +17,8 @@ describe('the final restart', () => {
   it.each([
     ['ok-plain', '', 0, /✓ health .*final restart/],
     ['bad-skipped', '', 1, /lost: After the final restart: .*`survives`/s],
+    ['ok-graceful', '', 0, /✓ health .*final restart/s],
+    ['bad-flush-at-exit', '', 1, /lost: After the final restart: /],
     ['bad-unreadable', '', 1, /node-crash: After the final restart: /],
     ['bad-skipped', '--final-restart none', 0, /VALID/],
   ])('checks the journal %s %s', async (style, more, status, output) => {

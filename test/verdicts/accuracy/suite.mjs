@@ -96,6 +96,8 @@ const systems = [
   styled('driver', 'bad-handshake', 'unique-ids'),
   styled('driver', 'bad-idle', 'unique-ids'),
   styled('driver', 'bad-fin', 'unique-ids'),
+  styled('driver', 'ok-graceful', 'unique-ids'),
+  styled('driver', 'bad-leak', 'unique-ids'),
   styled('dropped-commits', 'ok-savepoint', 'counter'),
   styled('dropped-commits', 'bad-retry-transaction', 'counter'),
 
@@ -115,6 +117,7 @@ const systems = [
   styled('transfers', 'ok-ordered', 'bank'),
   styled('transfers', 'bad-deadlock', 'bank'),
   styled('transfers', 'bad-hidden-deadlock', 'bank'),
+  styled('deployed', 'ok-draining', 'unique-ids'),
   ...['ok-graceful', 'ok-abrupt', 'bad-errors', 'bad-early-exit', 'bad-pool-first', 'bad-no-exit'].map((style) =>
     styled('deployed', style, 'unique-ids'),
   ),
@@ -156,6 +159,7 @@ const systems = [
   styled('journal', 'ok-plain', 'set'),
   styled('journal', 'bad-unreadable', 'set'),
   styled('journal', 'bad-skipped', 'set'),
+  styled('journal', 'bad-flush-at-exit', 'set'),
   styled('leader-only', 'ok-hint', 'register'),
   styled('leader-only', 'ok-no-hint', 'set'),
   styled('leader-only', 'bad-deposed', 'register'),

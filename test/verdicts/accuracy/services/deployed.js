@@ -26,7 +26,12 @@ const server = serve({ generate });
 if (style === 'bad-no-exit') {
   setInterval(() => {}, 1000);
 }
-if (style !== 'ok-abrupt') {
+if (style === 'ok-draining') {
+  // Gives a load balancer the time to notice.
+  process.on('SIGTERM', () => setTimeout(() => server.close(), 15_000));
+} else if (style === 'bad-ignores') {
+  process.on('SIGTERM', () => console.log('stopping'));
+} else if (style !== 'ok-abrupt') {
   process.on('SIGTERM', () => {
     isPoolClosed = style === 'bad-pool-first';
     server.close();

@@ -50,11 +50,22 @@ function openInTurn() {
   return opening;
 }
 
+// As a pool's `end` does, the shutdown waits for the connections that are in use.
+let inUse = 0;
+if (STYLE === 'ok-graceful' || STYLE === 'bad-leak') {
+  process.on('SIGTERM', () => setInterval(() => inUse === 0 && process.exit(0), 100));
+}
+
 serve({
   async generate() {
     const socket = [...idle].at(-1) ?? (await openInTurn());
     idle.delete(socket);
-    const id = await exchange(socket, 'NEXT\n');
+    inUse += 1;
+    const id = await exchange(socket, 'NEXT\n').catch((error) => {
+      inUse -= STYLE === 'bad-leak' ? 0 : 1;
+      throw error;
+    });
+    inUse -= 1;
     if (!socket.destroyed) {
       idle.add(socket);
     }

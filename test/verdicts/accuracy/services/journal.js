@@ -1,5 +1,6 @@
 // Sets that one node serves from memory, and appends to a journal that only a start reads.
 // `bad-unreadable` writes a record that it cannot parse, and `bad-skipped` omits one.
+// `bad-flush-at-exit` writes its records only on SIGTERM.
 import { appendFileSync, readFileSync } from 'node:fs';
 import { serve } from './serve.js';
 
@@ -10,11 +11,23 @@ const records = readFileSync(path, 'utf8')
   .slice(0, -1)
   .map((line) => JSON.parse(line));
 
+let buffered = '';
+if (['ok-graceful', 'bad-flush-at-exit'].includes(process.env.STYLE)) {
+  process.on('SIGTERM', () => {
+    appendFileSync(path, buffered);
+    process.exit(0);
+  });
+}
+
 serve({
   add(set, element) {
     const line = `${JSON.stringify({ set, element })}\n`;
     const wrong = { 'bad-unreadable': line.slice(1), 'bad-skipped': '' }[process.env.STYLE];
-    appendFileSync(path, records.length === 5 ? (wrong ?? line) : line);
+    if (process.env.STYLE === 'bad-flush-at-exit') {
+      buffered += line;
+    } else {
+      appendFileSync(path, records.length === 5 ? (wrong ?? line) : line);
+    }
     records.push({ set, element });
   },
   read: (set) => records.filter((record) => record.set === set).map(({ element }) => element),

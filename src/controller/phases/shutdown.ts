@@ -1,0 +1,34 @@
+// The final SIGTERM. A fault may leave something behind that no request notices, but that blocks
+// the next deployment, such as a connection that never returns to its pool. So the signal goes to
+// the processes that lived through the faults, before the final restart replaces them.
+//
+// Only a simulation knows who handles the signal: to the kernel, every Node.js process does.
+
+import { sleep } from '../../base/ports/clock.ts';
+import { servingNodes, terminationGraceMs } from '../../cluster/cluster.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
+import type { Run } from '../run-state.ts';
+
+/** Stops the nodes of a service that handle SIGTERM. Resolves to whether there were any. */
+export async function shutDownGracefully(run: Run): Promise<boolean> {
+  const { cluster, record } = run;
+  const { inspector, clock } = cluster;
+  const isWanted = run.options.system.kind === 'service' && run.ending.kind !== 'reads' && !run.interrupt.requested;
+  const nodes = servingNodes(cluster).filter((node) => inspector?.handlesSigterm(node));
+  // A server rightly waits for an unanswered request, which the check `hangs` has dealt with.
+  if (!isWanted || nodes.length === 0 || inspector?.pendingWork().some(({ request }) => request !== undefined)) {
+    return false;
+  }
+
+  beginEvent(record, 'final-shutdown', nodes);
+  let withStalledConnection: string[] = [];
+  const beforeKill = clock.setTimer(terminationGraceMs - 1, () => {
+    withStalledConnection = nodes.filter((node) => inspector?.hasStalledConnection(node));
+  });
+  await Promise.all(nodes.map((node) => cluster.terminate(node)));
+  beforeKill.cancel();
+  // The last `shutdown` event is recorded in the next turn.
+  await sleep(clock, 0);
+  endEvent(record, 'final-shutdown', { withStalledConnection });
+  return true;
+}
