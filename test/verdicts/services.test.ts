@@ -23,7 +23,7 @@ it.each([
   ['ok-graceful', [], 'graceful shutdowns'],
   ['ok-draining', [], 'graceful shutdowns'],
   ['bad-ignores', ['shutdown-timeout'], '1 server'],
-  ['ok-abrupt', [], 'No error was unexplained'],
+  ['ok-abrupt', [], 'all excused'],
   ['bad-early-exit', ['dropped-request'], 'cut off'],
   ['bad-pool-first', ['dropped-request'], 'the pool is closed'],
   ['bad-no-exit', ['shutdown-timeout'], '1 timer'],

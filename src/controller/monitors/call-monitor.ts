@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { FailingOperation } from '../../history/event-values.ts';
+import { faultEventOf } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable } from '../../history/operation-traits.ts';
 
@@ -22,6 +23,11 @@ export class CallMonitor {
   /** The number of operations under load, and the kinds of which at least one succeeded. */
   loadCount = 0;
   readonly loadKinds = new Set<string>();
+  /**
+   * The longest time under load for which operations were served without any fault, only to fail
+   * again. A window of that length proves nothing.
+   */
+  longestRemissionNs = 0;
 
   readonly #clock: Clock;
   readonly #traits: TraitTable;
@@ -29,6 +35,9 @@ export class CallMonitor {
     NewOperation['process'],
     { readonly invocation: NewOperation; readonly beginNs: number }
   >();
+  readonly #activeFaults = new Set<string>();
+  /** The first response since the last fault or failure. */
+  #servedSinceNs = Infinity;
   /** Null during the load. */
   #listener: ((call: Call) => void) | null = null;
   /** The `loadCount` at the first and the last write of each key. */
@@ -42,6 +51,7 @@ export class CallMonitor {
   observe(operation: NewOperation): void {
     const { process, type, f } = operation;
     if (process === 'nemesis') {
+      this.#trackFaults(operation);
       return;
     }
     if (type === 'invoke') {
@@ -53,6 +63,7 @@ export class CallMonitor {
     this.#pending.delete(process);
     if (this.#listener === null) {
       this.#countLoad(invocation, operation);
+      this.#trackRemission(operation, beginNs);
       return;
     }
     this.#listener({
@@ -78,6 +89,26 @@ export class CallMonitor {
   longLivedKeys(): string[] {
     const quarter = this.loadCount / 4;
     return [...this.#writes].filter(([, { first, last }]) => first < quarter && last > 3 * quarter).map(([key]) => key);
+  }
+
+  #trackFaults(operation: NewOperation): void {
+    const event = faultEventOf(operation);
+    if (event?.phase === 'injecting') {
+      this.#activeFaults.add(event.fault);
+      this.#servedSinceNs = Infinity;
+    } else if (event?.phase === 'healed') {
+      this.#activeFaults.delete(event.fault);
+    }
+  }
+
+  #trackRemission(completion: NewOperation, beginNs: number): void {
+    const outcome = this.#traits.outcomeOf(completion);
+    if (outcome === 'failed' && !this.#traits.mayBlock(completion)) {
+      this.longestRemissionNs = Math.max(this.longestRemissionNs, beginNs - this.#servedSinceNs);
+      this.#servedSinceNs = Infinity;
+    } else if (isServed(outcome) && this.#activeFaults.size === 0) {
+      this.#servedSinceNs = Math.min(this.#servedSinceNs, this.#clock.nowNs());
+    }
   }
 
   #countLoad(invocation: NewOperation, { type, f }: NewOperation): void {

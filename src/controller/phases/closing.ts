@@ -84,7 +84,7 @@ class WindowSearch implements ClosingLoad {
 
     const goal = {
       size: Math.max(minWindowSize, Math.min(maxWindowSize, calls.loadCount / 5)),
-      minDurationNs: Math.min(maxFirstWindowMs, timeLimitMs / 20) * 1e6,
+      minDurationNs: Math.max(Math.min(maxFirstWindowMs, timeLimitMs / 20) * 1e6, 2 * calls.longestRemissionNs),
       maxDurationNs: Math.max(recoveryTimeoutMs, (2000 * minWindowSize) / rate) * 1e6,
       minSize: 0,
       nodes,
@@ -96,7 +96,7 @@ class WindowSearch implements ClosingLoad {
       ...goal,
       size: maxWindowSize,
       minSize: minWindowSize,
-      minDurationNs: Math.min(retryWindowMs, timeLimitMs) * 1e6,
+      minDurationNs: Math.max(goal.minDurationNs, Math.min(retryWindowMs, timeLimitMs) * 1e6),
     };
   }
 

@@ -12,7 +12,12 @@ import { Refused, type TestedNode } from '../../../src/system/tested-node.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
 /** Simulates a store that one kill at 2 s leaves in the given style. */
-async function runStore(style: string, request: TestRequest = {}, changes: Partial<SystemDefinition> = {}, seed = 1) {
+async function runStore(
+  style: string,
+  request: Partial<TestRequest> = {},
+  changes: Partial<SystemDefinition> = {},
+  seed = 1,
+) {
   const loaded = await loadSystem(join(import.meta.dirname, '../../verdicts/accuracy/systems/degraded.mjs'));
   const definition = { ...loaded.definition, ...changes };
   const load = { backend: 'sim', timeLimitMs: 4000, rate: 20, nemeses: ['kill:target=all:at=2:for=0.5'] } as const;
@@ -37,6 +42,11 @@ describe('a store that stays partly broken has not recovered', () => {
 
   it.each([1, 2, 3])('even a replicated one, if it fails one request in ten (seed %i)', async (seed) => {
     const { sentence } = await runStore('bad-one-in-ten', { workload: 'unique-ids' }, { kind: 'replicated' }, seed);
+    expect(sentence).toMatch(/^generate still failed/);
+  });
+
+  it('also if it works for seconds between its failures', async () => {
+    const { sentence } = await runStore('bad-flapping', { workload: 'unique-ids', timeLimitMs: 8000 });
     expect(sentence).toMatch(/^generate still failed/);
   });
 

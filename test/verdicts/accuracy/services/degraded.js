@@ -60,6 +60,7 @@ const fails = {
   'ok-backoff': (name) => name === 'cas' && performance.now() - faultMs < 20_000,
   'bad-nine-in-ten': () => Math.random() < 0.9,
   'bad-one-in-ten': () => Math.random() < 0.1,
+  'bad-flapping': () => (performance.now() - faultMs) % 4000 > 3500,
   'bad-cas': (name) => name === 'cas',
   'bad-reads': (name) => name === 'read',
   'bad-partition': (name, key) => name === 'send' && key === 'k4',
