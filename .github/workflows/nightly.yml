@@ -139,7 +139,7 @@ jobs:
       - name: Install PostgreSQL, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Check the verdicts of correct and broken systems
-        run: npm ci && npm run redis && npm run verdicts -- accuracy
+        run: npm ci && npm run redis && npm run verdicts -- accuracy && npm run verdicts -- recovery
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ failure() }}
         with:

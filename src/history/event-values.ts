@@ -207,6 +207,7 @@ export const closing = v.object({
   window: v.nullable(
     v.object({
       served: v.number(),
+      earlierFailures: v.number(),
       /** Whether failures made the load fall back to one operation at a time. */
       isReduced: v.boolean(),
       /** The nodes that served nothing in the window, and the kinds that no longer succeeded. */

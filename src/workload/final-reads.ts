@@ -3,6 +3,8 @@ import type { Invocation } from '../system/tested-node.ts';
 import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
 const retryDelayMs = 100;
+/** A read must fail this often before it counts against the system. */
+export const minReadAttempts = 3;
 
 /** Is told which read has to be retried, and why. */
 type OnWait = (subject: string) => void;
@@ -38,11 +40,16 @@ export async function readAll(
 ) {
   // Failed reads are retried only after all other reads have been attempted.
   let remaining = reads;
-  while (remaining.length > 0) {
+  for (let round = 1; remaining.length > 0; round++) {
     const failed: FinalRead[] = [];
     for (const read of remaining) {
       const { type, error } = await perform(read.node, read.invocation);
       if (type !== 'ok' && deadline.isExpired()) {
+        // If many reads hang, each has had only one attempt, which proves nothing.
+        const [first = read] = failed;
+        for (let attempt = round; attempt < minReadAttempts; attempt++) {
+          await perform(first.node, first.invocation);
+        }
         return false;
       }
       if (type !== 'ok') {

@@ -28,11 +28,14 @@ export function checkClosing(history: readonly Operation[], machine?: MachineLoa
   return null;
 }
 
+/** A single late failure may be the last broken connection of a pool. */
+export const minLateFailures = 3;
+
 /** A stall of the host can cause an election, or time out requests that were sent after it. */
 const stallAftermathNs = 5e9;
 
 function reportFailures(
-  { f: phase, index, time = 0, value }: HarnessEvent<'closing' | 'unread'>,
+  { f: phase, index, value }: HarnessEvent<'closing' | 'unread'>,
   history: readonly Operation[],
   machine: MachineLoad | undefined,
 ): CheckerResult {
@@ -44,10 +47,10 @@ function reportFailures(
   const reason = `${kinds} still failed on ${formatList(nodes)} after ${formatElapsed(value.durationNs)} of ${during}`;
 
   const failures = lastFailures(worst, history.slice(0, index));
-  const isHostToBlame = ({ beginNs, endNs }: Request) =>
-    (machine?.stalledNs(beginNs - stallAftermathNs, endNs) ?? 0) > 0;
-  const recent = failures.filter(({ endNs }) => endNs > time - value.durationNs / 2);
-  if (recent.filter(isHostToBlame).length > recent.length / 2) {
+  const decisive = requestsOf(history.slice(0, index))
+    .filter(({ outcome }) => outcome === 'failed')
+    .slice(-minLateFailures);
+  if (decisive.some(({ beginNs, endNs }) => machine?.stalledNs(beginNs - stallAftermathNs, endNs))) {
     return { valid: 'unknown', reason: `${reason}, but an overloaded host may be the cause`, anomalies: [] };
   }
 

@@ -137,12 +137,13 @@ function successfulRecovery(
     const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
     const subject = damageWarnings(history).length === 0 ? 'node' : 'undamaged node';
     const window = eventsOf(history, 'closing')[0]?.value.window;
-    const served = window ? `, and then ${plural(window.served, 'operation')} in a row were served` : '';
+    const failures = window?.earlierFailures ? `after ${plural(window.earlierFailures, 'more failure')}` : 'then';
+    const served = window ? `, and ${failures} ${plural(window.served, 'operation')} in a row were served` : '';
     const reason = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}${served}`;
     return {
       valid: true,
       reason,
-      hasCaveat: redirecting.length > 0 || undefined,
+      hasCaveat: redirecting.length > 0 || Boolean(window?.earlierFailures) || undefined,
       anomalies: [],
       stats: statsOf(value),
     };

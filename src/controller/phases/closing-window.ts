@@ -88,23 +88,27 @@ export class ClosingWindow {
     }
   }
 
-  /** The tolerated errors of the routes that have had many, and nothing else. */
-  unservedCalls(): Call[] {
-    return [...new Set([...this.#errorsByRoute.values()].filter(({ length }) => length >= minFailedAttempts).flat())];
+  /** The tolerated errors of the routes that have had many and nothing else, and are still used. */
+  unservedCalls(nowNs: number): Call[] {
+    const recentNs = nowNs - this.#goal.maxDurationNs / 4;
+    const unserved = [...this.#errorsByRoute.values()].filter(
+      (errors) => errors.length >= minFailedAttempts && errors.at(-1)!.beginNs > recentNs,
+    );
+    return [...new Set(unserved.flat())];
   }
 
   get hasSize(): boolean {
     return this.served >= this.#goal.size;
   }
 
-  get #hasEnoughOperations(): boolean {
+  #hasEnoughOperations(nowNs: number): boolean {
     const { size, keys } = this.#goal;
     if (!this.hasSize || this.nodes.size > 0) {
       return false;
     }
     const lacksKeys = this.#keys.size > 0 && this.served < operationsPerKey * keys.length;
     const lacksNothing = !lacksKeys && this.kinds.size === 0 && this.#errorsByRoute.size === 0;
-    return lacksNothing || (this.served >= maxFactor * size && this.unservedCalls().length === 0);
+    return lacksNothing || (this.served >= maxFactor * size && this.unservedCalls(nowNs).length === 0);
   }
 
   /** Whether more load would add no evidence. */
@@ -112,7 +116,7 @@ export class ClosingWindow {
     const { minSize, minDurationNs, maxDurationNs } = this.#goal;
     const durationNs = nowNs - this.#beginNs;
     const isTimeUp = durationNs >= (this.served >= minSize ? 1 : maxFactor) * maxDurationNs;
-    return isTimeUp || (durationNs >= minDurationNs && this.#hasEnoughOperations);
+    return isTimeUp || (durationNs >= minDurationNs && this.#hasEnoughOperations(nowNs));
   }
 }
 

@@ -10,6 +10,7 @@
 
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
+import { minLateFailures } from '../../checker/health/closing.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
 import type { ClosingValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
@@ -27,11 +28,9 @@ const retryWindowMs = 10_000;
 /** The first window has a fifth of the load's operations, and 5 % of its time up to this. */
 const maxFirstWindowMs = 1500;
 
-/** A single late failure may be the last broken connection of a pool. */
-const minLateFailures = 3;
 /**
- * After this many failures the load pauses, for half of the time so far. A long back-off then costs
- * few operations, and a simulation skips it.
+ * After this many failures the load pauses, for half of the time spent or left, whichever is less.
+ * A long back-off then costs few operations, and a simulation skips it.
  */
 const failuresPerPause = 20;
 const minPauseMs = 250;
@@ -69,8 +68,9 @@ class WindowSearch implements ClosingLoad {
 
   readonly #calls: Call[] = [];
   readonly #failures: Call[] = [];
-  /** The number of failures after the deadline. */
+  /** The number of failures after the deadline. Those that overlap count as one. */
   #lateCount = 0;
+  #lateFromNs: number;
 
   constructor(run: Run, nodes: readonly string[]) {
     const { calls, cluster, options } = run;
@@ -80,6 +80,7 @@ class WindowSearch implements ClosingLoad {
     this.batchSize = options.system.kind === 'replicated' ? Infinity : 1;
     this.#run = run;
     this.#beginNs = cluster.clock.nowNs();
+    this.#lateFromNs = this.#beginNs + recoveryTimeoutMs * 1e6;
     this.#deadline = run.machine.deadline(recoveryTimeoutMs);
 
     const goal = {
@@ -111,7 +112,7 @@ class WindowSearch implements ClosingLoad {
         const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
         await sleep(
           cluster.clock,
-          Math.max(minPauseMs, Math.min(elapsedMs / 2, options.recoveryTimeoutMs - elapsedMs)),
+          Math.max(minPauseMs, Math.min(elapsedMs, options.recoveryTimeoutMs - elapsedMs) / 2),
         );
         this.#restartWindow();
       }
@@ -173,10 +174,13 @@ class WindowSearch implements ClosingLoad {
     const isRefusal = traits.outcomeOf({ ...completion, type: 'fail' }) === 'declined';
     const dependsOnOthers = isRefusal || (failure.kind === 'timeout' && failure.mayBlock);
 
-    if (isDeclared && failure.kind === 'other') {
+    if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
       this.#addServed(call);
     } else if (isDeclared || dependsOnOthers || completion.error?.idleConnection) {
       this.#window.addTolerated(call, { dependsOnOthers });
+      if (isDeclared) {
+        this.#keepKeysOf(call);
+      }
     } else {
       this.#addFailure(call, failure);
     }
@@ -193,14 +197,12 @@ class WindowSearch implements ClosingLoad {
   #addFailure(call: Call, { kind, message }: FailedRequest): void {
     this.#run.context.onWait?.(`${call.f} to succeed again on ${call.node} (${message})`);
     this.#failures.push(call);
-    const isLate = call.beginNs - this.#beginNs > this.#run.options.recoveryTimeoutMs * 1e6;
-    if (isLate && this.#deadline.isExpired()) {
+    if (call.beginNs >= this.#lateFromNs && this.#deadline.isExpired()) {
       this.#lateCount++;
-    }
-    for (const key of call.keys) {
-      this.#run.failingKeys.set(key, keyRecoveryCount);
+      this.#lateFromNs = this.#nowNs;
     }
 
+    this.#keepKeysOf(call);
     this.#restartWindow(call);
     this.pace = this.#paceAfter(kind);
   }
@@ -218,6 +220,12 @@ class WindowSearch implements ClosingLoad {
       return 'ordinary';
     }
     return elapsedMs < (2 * recoveryTimeoutMs) / 3 ? 'serial' : 'light';
+  }
+
+  #keepKeysOf({ keys }: Call): void {
+    for (const key of keys) {
+      this.#run.failingKeys.set(key, keyRecoveryCount);
+    }
   }
 
   #restartWindow(failed?: Call): void {
@@ -253,9 +261,15 @@ class WindowSearch implements ClosingLoad {
     }
 
     const { served, nodes, kinds } = this.#window;
-    const failing = summarizeFailures(this.#window.unservedCalls(), this.#calls);
+    const failing = summarizeFailures(this.#window.unservedCalls(this.#nowNs), this.#calls);
     const isReduced = this.pace === 'serial' || this.pace === 'light';
-    const window = { served, isReduced, untestedNodes: [...nodes], untestedKinds: [...kinds] };
+    const window = {
+      served,
+      earlierFailures: this.#failures.length,
+      isReduced,
+      untestedNodes: [...nodes],
+      untestedKinds: [...kinds],
+    };
     return { durationNs, failing, window: failing.length === 0 ? window : null };
   }
 }

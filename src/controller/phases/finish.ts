@@ -8,7 +8,7 @@ import { servingNodes } from '../../cluster/cluster.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { finishReplacement } from '../../nemesis/faults/replacement.ts';
-import { finishWorkload } from '../../workload/final-reads.ts';
+import { finishWorkload, minReadAttempts } from '../../workload/final-reads.ts';
 import type { WorkloadRun } from '../../workload/workload.ts';
 import { type Call, summarizeFailures } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
@@ -162,8 +162,6 @@ async function awaitReplicas(run: Run, nodes: readonly string[], outcome: Conver
   const areLevel = !mayCompare || (await compareReplicas(run, replicas));
   return isCaughtUp && areLevel;
 }
-
-const minReadAttempts = 3;
 
 /**
  * Records an `unread` event. Returns whether some read has kept failing: in all its attempts, over

@@ -14,9 +14,10 @@ export async function shutDownGracefully(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   const { inspector, clock } = cluster;
   const isWanted = run.options.system.kind === 'service' && run.ending.kind !== 'reads' && !run.interrupt.requested;
-  const nodes = servingNodes(cluster).filter((node) => inspector?.handlesSigterm(node));
   // A server rightly waits for an unanswered request, which the check `hangs` has dealt with.
-  if (!isWanted || nodes.length === 0 || inspector?.pendingWork().some(({ request }) => request !== undefined)) {
+  const busy = inspector?.pendingWork().map(({ node }) => node) ?? [];
+  const nodes = servingNodes(cluster).filter((node) => inspector?.handlesSigterm(node) && !busy.includes(node));
+  if (!isWanted || nodes.length === 0) {
     return false;
   }
 

@@ -39,10 +39,16 @@ export async function awaitSubscriptions(run: Run, readNodes: () => Promise<Conv
   const timeoutMs = run.options.recoveryTimeoutMs;
   const describeWait = () => `${plural(findBehind().length, 'subscription')} to deliver the last write`;
   const outcome = await repeatWhileBehind(run, timeoutMs, describeWait, async () => {
-    await Promise.all(findBehind().map((subscription) => readUntilIdle(run, subscription)));
+    const problems = await Promise.all(findBehind().map((subscription) => readUntilIdle(run, subscription)));
+    problem ??= problems.find((each) => each !== undefined);
     const missing = findBehind().reduce((sum, { remaining }) => sum + remaining, 0);
     return { missing, progress: -missing };
   });
+
+  if (outcome === 'converged' && problem !== undefined) {
+    recordEvent(run.record, 'subscriptions', { problem });
+    return true;
+  }
 
   const open = openSubscriptions(run).filter(({ client }) => due.has(client));
   recordEvent(run.record, 'subscriptions', {
@@ -76,16 +82,22 @@ async function writeMarker(run: Run, key: string, create: () => Invocation): Pro
   }
 }
 
-/** Reads until the subscription has caught up, has ended or stays idle. */
-async function readUntilIdle(run: Run, { client, node, read, remaining }: Subscription): Promise<void> {
+/**
+ * Reads until the subscription has caught up, has ended or stays idle. Resolves to a problem if the
+ * harness ended it by a timeout, which is no error that the system has reported.
+ */
+async function readUntilIdle(run: Run, { client, node, read, remaining }: Subscription): Promise<string | undefined> {
   const deadline = run.machine.deadline(run.options.recoveryTimeoutMs);
   let minRemaining = remaining;
   let idleCount = 0;
   for (;;) {
-    await run.perform(node, read, client);
+    const { error } = await run.perform(node, read, client);
+    if (error?.code === 'timeout') {
+      return `a reader on ${node} timed out before it got the last write; if it is only slow, raise --op-timeout`;
+    }
     const left = openSubscriptions(run).find((each) => each.client === client)?.remaining ?? 0;
     if (left === 0 || idleCount === idlePausesMs.length || deadline.isExpired() || run.interrupt.requested) {
-      return;
+      return undefined;
     }
     if (left < minRemaining) {
       minRemaining = left;

@@ -85,6 +85,11 @@ describe('a correct store', () => {
     expect(closing?.durationNs).toBeGreaterThan(18e9);
   });
 
+  it('may back off with an expected error for longer than a key lives', async () => {
+    const { valid } = await runStore('ok-backoff', { rate: 60 }, { expectedErrors: [/status 500/] });
+    expect(valid).toBe(true);
+  });
+
   it('may fail some requests with an expected error', async () => {
     const { valid } = await runStore('bad-one-in-ten', {}, { expectedErrors: [/status 500/] });
     expect(valid).toBe(true);
