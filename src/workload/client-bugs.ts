@@ -1,13 +1,15 @@
 import { isUserCode, parseStack } from '../base/subprocess/call-stack.ts';
+import { recordOf } from '../base/value-checks.ts';
 import { corruptResultCode } from '../checker/corrupt-results.ts';
 import type { OperationError } from '../history/operation.ts';
 import type { Completion, Invocation } from '../system/tested-node.ts';
 import { wrongResultCode } from './results.ts';
 
-/**
- * The error code of an operation whose client threw a ReferenceError or TypeError in its own code.
- */
+/** The error code of a client's ReferenceError, which no response can cause. */
 export const clientBugCode = 'client-bug';
+
+/** The error code of a TypeError in a client's own code, unless a response is blamed for it. */
+export const typeErrorCode = 'client-type-error';
 
 /** The error code of an operation that needs an optional method, which the client lacks. */
 export const missingMethodCode = 'missing-method';
@@ -21,17 +23,25 @@ export function detectClientBug(thrown: unknown): OperationError | null {
   if (name !== 'ReferenceError' && name !== 'TypeError') {
     return null;
   }
+  const code = name === 'TypeError' ? typeErrorCode : clientBugCode;
   const [location] = parseStack(stack);
   // The workload itself calls the method that is missing from the client.
   if (!isUserCode(location)) {
-    return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
+    return / is not a function$/.test(message) ? { code, message } : null;
   }
   if (location === undefined || location.includes('node_modules')) {
     return null;
   }
   // Strip the directory and column number from the error's location, so that the history is the
   // same on every machine.
-  return { code: clientBugCode, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
+  return { code, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
+}
+
+/** What is known about an operation besides its completion. */
+export interface CallDetails {
+  readonly thrown?: unknown;
+  /** Whether it sent a request through `node`. Those of drivers and of `fetch` are not seen. */
+  readonly usedNode?: boolean;
 }
 
 /**
@@ -40,11 +50,20 @@ export function detectClientBug(thrown: unknown): OperationError | null {
  */
 export class WorkingOperations {
   readonly #succeeded = new Set<string>();
+  readonly #succeededWithoutNode = new Set<string>();
   readonly #returnedData = new Set<string>();
+  readonly #returnedNegative = new Set<string>();
 
   /** Takes every completion, and returns it with the error code that says who is at fault. */
-  attribute({ f, value }: Invocation, completion: Completion): Completion {
+  attribute({ f, value }: Invocation, completion: Completion, { thrown, usedNode }: CallDetails = {}): Completion {
     const { type, error } = completion;
+    const { isNegativeResult, mayMeanNegative } = recordOf(thrown);
+    if (isNegativeResult || (type === 'ok' && isNegative(completion.value))) {
+      this.#returnedNegative.add(f);
+    }
+    if (type === 'ok' && !usedNode) {
+      this.#succeededWithoutNode.add(f);
+    }
     if (type === 'ok' && !this.#returnedData.has(f)) {
       this.#succeeded.add(f);
       // An empty result proves little: a client that returns "5" for 5 gets null and [] right.
@@ -54,11 +73,14 @@ export class WorkingOperations {
         this.#returnedData.add(f);
       }
     }
-    if (error?.code === wrongResultCode && this.#returnedData.has(f)) {
+
+    const mayLackReturn = mayMeanNegative && !this.#returnedNegative.has(f);
+    if (error?.code === wrongResultCode && this.#returnedData.has(f) && !mayLackReturn) {
       return { ...completion, error: { ...error, code: corruptResultCode } };
     }
-    if (error?.code === clientBugCode && this.#succeeded.has(f) && !isReferenceError(error)) {
-      return { ...completion, error: { ...error, code: 'client-error' } };
+    const mayHaveResponse = usedNode !== false || this.#succeededWithoutNode.has(f);
+    if (error?.code === typeErrorCode && this.#succeeded.has(f) && mayHaveResponse) {
+      return { ...completion, error: { ...error, code: 'bad-response' } };
     }
     return completion;
   }
@@ -70,14 +92,13 @@ function leavesOf(value: unknown, maxDepth = 6): unknown[] {
   return isNested ? Object.values(value).flatMap((part) => leavesOf(part, maxDepth - 1)) : [value];
 }
 
-/** No response can cause such an error. */
-function isReferenceError({ message }: OperationError): boolean {
-  return message.startsWith('ReferenceError');
+function isNegative(result: unknown): boolean {
+  return result === null || result === false || (Array.isArray(result) && result.length === 0);
 }
 
 /**
  * An unexpected response during a fault can cause a TypeError. It counts as a client bug only after
- * an operation throws this many before its first success.
+ * an operation throws this many before its first success, or before it sends a request.
  */
 const maxTypeErrors = 5;
 
@@ -88,12 +109,12 @@ const maxTypeErrors = 5;
 export function clientBugDetector(): (f: string, completion: Completion) => boolean {
   const errorCounts = new Map<string, number>();
   return (f, { error }) => {
-    if (error?.code !== clientBugCode) {
-      return false;
+    if (error?.code !== typeErrorCode) {
+      return error?.code === clientBugCode;
     }
 
     const count = (errorCounts.get(f) ?? 0) + 1;
     errorCounts.set(f, count);
-    return count >= maxTypeErrors || isReferenceError(error);
+    return count >= maxTypeErrors;
   };
 }

@@ -1,5 +1,5 @@
 import { asChaosError, type ChaosError, UsageError } from '../base/errors.ts';
-import { clientBugDetector, missingMethodCode } from './client-bugs.ts';
+import { clientBugCode, clientBugDetector, missingMethodCode } from './client-bugs.ts';
 import { wrongResultCode } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
@@ -47,7 +47,7 @@ export function guardedRun(
       const isBug = isClientBug(invocation.f, completion);
       if (isBug && error !== undefined) {
         const message = `the client has a bug in ${invocation.f}: ${error.message}`;
-        onError(new UsageError(error.code, message, { remedy: fixClient }));
+        onError(new UsageError(clientBugCode, message, { remedy: fixClient }));
       } else if (error?.code === missingMethodCode) {
         const remedy = "Add it to the client in the system's module, or leave out the option.";
         onError(new UsageError(error.code, error.message, { remedy }));

@@ -31,7 +31,12 @@ export function expectResult<T>(method: string, value: T, [expected, isValid]: R
     return value;
   }
   const message = `the client's ${method} returned ${foundText(value)}, expected ${expected}`;
-  throw new ChaosError(wrongResultCode, value === undefined ? `${message}; is a \`return\` missing?` : message);
+  if (value !== undefined) {
+    throw new ChaosError(wrongResultCode, message);
+  }
+  // No system can send `undefined`. It is what `if (ok) return true` gives instead of false.
+  const mayMeanNegative = isValid(false) || isValid(null);
+  throw Object.assign(new ChaosError(wrongResultCode, `${message}; is a \`return\` missing?`), { mayMeanNegative });
 }
 
 type MicroOp = readonly [f: string, key: string, value: unknown];

@@ -6,7 +6,7 @@ import type { OperationError } from '../history/operation.ts';
 import { notSentCode } from '../history/operation-traits.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest, leaderHintOf } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';
-import { detectClientBug, type WorkingOperations } from './client-bugs.ts';
+import { type CallDetails, detectClientBug, type WorkingOperations } from './client-bugs.ts';
 import { VersionedResult } from './versioned-results.ts';
 import type { Workload } from './workload.ts';
 
@@ -74,11 +74,11 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       // The result and the timeout race to settle the operation.
       let isSettled = false;
       let isSent = false;
-      const settle = (completion: Completion, leaderHint?: string): void => {
+      const settle = (completion: Completion, leaderHint?: string, details?: CallDetails): void => {
         if (!isSettled) {
           isSettled = true;
           timer.cancel();
-          done(deps.working?.attribute(invocation, completion) ?? completion, leaderHint);
+          done(deps.working?.attribute(invocation, completion, details) ?? completion, leaderHint);
         }
       };
       const timer = startTimeout(deps, spentMs, () => {
@@ -97,8 +97,11 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
         isSent = true;
         requests.length = 0;
         const target = { key: String(invocation.key), node };
-        const { completion, leaderHint } = await toCompletion(() => call(client, invocation.value, target), requests);
-        settle(completion, leaderHint);
+        const { completion, leaderHint, thrown } = await toCompletion(
+          () => call(client, invocation.value, target),
+          requests,
+        );
+        settle(completion, leaderHint, { thrown, usedNode: requests.length > 0 });
       };
 
       // Create the promise through the clock, so that virtual time does not advance until the
@@ -183,18 +186,18 @@ function startTimeout(
 async function toCompletion(
   call: () => Promise<unknown>,
   requests: readonly LoggedRequest[],
-): Promise<{ readonly completion: Completion; readonly leaderHint?: string | undefined }> {
+): Promise<{ readonly completion: Completion; readonly leaderHint?: string | undefined; readonly thrown?: unknown }> {
   try {
     return { completion: toSuccess(await call()) };
   } catch (thrown) {
     const error = withResponse(toOperationError(thrown), thrown, requests);
     if (!isRefused(thrown)) {
-      return { completion: { type: 'info', error } };
+      return { completion: { type: 'info', error }, thrown };
     }
 
     const leaderHint = leaderHintOf(thrown);
     if (!mayHaveTakenEffect(requests, { isNotLeader: leaderHint !== undefined })) {
-      return { completion: { type: 'fail', error }, leaderHint };
+      return { completion: { type: 'fail', error }, leaderHint, thrown };
     }
     const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
     return { completion: { type: 'info', error: { ...error, message, refused: true } } };

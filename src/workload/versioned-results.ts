@@ -38,7 +38,7 @@ export function expectSuccess(method: string, result: unknown, refusal: () => Er
     return new VersionedResult(method, result);
   }
   if (!expectResult(method, result, ['true or false, or { version }', isBoolean])) {
-    throw refusal();
+    throw Object.assign(refusal(), { isNegativeResult: true });
   }
   return undefined;
 }

@@ -45,7 +45,7 @@ export interface Request {
 }
 
 export interface FailedRequest extends Request {
-  /** `other` is no failure of the service: a 4xx, or whatever the client takes for a refusal. */
+  /** `status` is a 5xx or a malformed response. `other` is a 4xx, a refusal or an unknown error. */
   readonly kind: 'status' | 'connection' | 'timeout' | 'other';
   /** The client's error, followed by the server's. It is for people and for `expectedErrors`. */
   readonly message: string;
@@ -126,7 +126,9 @@ function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
     case 'connection-refused':
       return 'connection';
     default:
-      return type === 'info' && status >= 500 && !error?.refused ? 'status' : 'other';
+      return type === 'info' && (status >= 500 || error?.code === 'bad-response') && !error?.refused
+        ? 'status'
+        : 'other';
   }
 }
 

@@ -12,7 +12,7 @@ import type { RecoveryValue, UnresponsiveNode } from '../../history/event-values
 import { beginEvent, endEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { Completion } from '../../system/tested-node.ts';
-import { clientBugCode } from '../../workload/client-bugs.ts';
+import { clientBugCode, typeErrorCode } from '../../workload/client-bugs.ts';
 import type { Perform, WorkloadRun } from '../../workload/workload.ts';
 import { type CrashMonitor, type CrashState, survivorTimeoutMs } from '../monitors/crash-monitor.ts';
 
@@ -134,7 +134,7 @@ class RecoveryProbes {
       this.declining.push(node);
       return this.#elapsedMs();
     }
-    if (completion.error?.code === clientBugCode) {
+    if (completion.error?.code === clientBugCode || completion.error?.code === typeErrorCode) {
       const remedy = "Fix the client in the system's module.";
       throw new UsageError(clientBugCode, `client bug on ${node}: ${completion.error.message}`, { remedy });
     }
