@@ -8,6 +8,7 @@ import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { needsSimulatedRedis } from '../support/needs.ts';
 import { drawnSpecOf } from '../support/spec.ts';
+import { withService } from '../support/tiny-service.ts';
 
 /** Simulates the first run that a default swarm has of a scenario. */
 async function resultsOf(name: string, style: string, scenario: string) {
@@ -70,4 +71,27 @@ it.skipIf(!needsSimulatedRedis()).each([
 ])('a cache in the style %s, in the scenario %s, gives %j', async (style, scenario, expected) => {
   const { kinds, valid } = await resultsOf('cached', style, scenario);
   expect([kinds, valid]).toEqual([expected, expected.length === 0]);
+});
+
+it('warns of an overloaded service whose pool times out with a plain 500', () => {
+  const server = `let count = 0, freeAt = 0;
+    require('node:http').createServer((_, response) => {
+      const waitMs = Math.max(0, freeAt - Date.now());
+      if (waitMs > 1000) return setTimeout(() => response.writeHead(500).end(), 1000);
+      freeAt = Date.now() + waitMs + 200;
+      setTimeout(() => response.end(String(++count)), waitMs + 200);
+    }).listen(80);`;
+  return withService({ 'server.cjs': server }, async (_, folder) => {
+    const options = '--backend sim --seed 1 --nemesis none --time-limit 5 --rate 20 --concurrency 10 --json';
+    const { stdout } = await run([
+      'run',
+      ...options.split(' '),
+      '--system',
+      `${folder}/system.ts`,
+      '--runs-dir',
+      folder,
+    ]);
+    const warnings = expect.arrayContaining([expect.stringContaining('the load may be too high')]);
+    expect(JSON.parse(stdout)).toMatchObject({ anomalies: [], valid: true, warnings });
+  });
 });

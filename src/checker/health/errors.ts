@@ -40,13 +40,14 @@ const logicError = /^(21|22|23|40|42)/;
 /** The SQLSTATEs of the timeouts for statements, locks and idle transactions. */
 const databaseTimeouts = ['57014', '55P03', '25P03'];
 
-export const overloadWarning =
+const overloadWarning =
   'requests timed out without a fault while others were slow, so the load may be too high: lower --rate, or raise --op-timeout';
 
 const overloadExcuse = 'overload';
 
 export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; readonly warnings: string[] } {
-  const failures = failuresUnderLoad(run);
+  const underLoad = failuresUnderLoad(run);
+  const failures = underLoad.filter(({ kind }) => kind !== 'other');
   const excuseFor = createExcuser(run);
   const anomalies = new AnomalyCollector();
   const excused: Record<string, number> = {};
@@ -60,7 +61,7 @@ export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; 
     }
   }
 
-  const stats = { errors: failures.length, excused };
+  const stats = { errors: failures.length, excused, notChecked: underLoad.length - failures.length };
   return {
     result: { ...verdictOf(anomalies, stats), ...anomalies.result(), stats },
     warnings: overloadExcuse in excused ? [overloadWarning] : [],
@@ -69,28 +70,34 @@ export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; 
 
 function verdictOf(
   anomalies: AnomalyCollector,
-  { errors, excused }: { errors: number; excused: Record<string, number> },
+  { errors, excused, notChecked }: { errors: number; notChecked: number; excused: Record<string, number> },
 ) {
   if (anomalies.total > 0) {
     const remedy = anomalies.count('unexplained-error') > 0 ? 'set expectedErrors' : 'raise --op-timeout';
     const reason = `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
     return { valid: false, reason };
   }
-  if (errors === 0) {
+  if (errors + notChecked === 0) {
     return { valid: true, reason: 'no request failed unexpectedly under load' };
   }
   const counts = Object.entries(excused).sort(([, a], [, b]) => b - a);
   const shares = abbreviate(counts, 3, ([excuse, count]) => `${formatCount(count)} by ${excuse}`);
-  return { valid: true, untested: true, reason: `${plural(errors, 'error')}, all excused: ${formatList(shares)}` };
+  const reasons = [
+    errors > 0 && `${plural(errors, 'error')}, all excused: ${formatList(shares)}`,
+    notChecked > 0 &&
+      `${plural(notChecked, 'error')} of unknown meaning not checked, such as those of a driver or of fetch`,
+  ];
+  return { valid: true, untested: true, reason: reasons.filter(Boolean).join('; ') };
 }
 
 /** Neither a refusal nor a wait for another client is a failure of the service. */
 function failuresUnderLoad({ history, failures }: ServiceRun): FailedRequest[] {
   const firstIndex = lastEvent(history, 'first-operations')?.index ?? -1;
   const lastIndex = history.find((operation) => isEvent(operation, 'recovery'))?.index ?? Infinity;
-  return failures.filter(({ kind, mayBlock, invocation }) => {
+  return failures.filter(({ kind, mayBlock, invocation, completion }) => {
+    const isRefusal = kind === 'other' && (completion.type === 'fail' || completion.error?.refused);
     const isWaiting = kind === 'timeout' && mayBlock;
-    return kind !== 'other' && !isWaiting && firstIndex < invocation.index && invocation.index < lastIndex;
+    return !isRefusal && !isWaiting && firstIndex < invocation.index && invocation.index < lastIndex;
   });
 }
 
@@ -115,7 +122,7 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
     if (beginNs >= (lastServedNs.get(node) ?? 0)) {
       return `the lasting outage of ${node}`;
     }
-    const startedNs = firstServedNs.get(routeOf(failure)) ?? (logicError.test(failure.sqlState ?? '') ? 0 : Infinity);
+    const startedNs = firstServedNs.get(routeOf(failure)) ?? (isLogicError(failure) ? 0 : Infinity);
     if (beginNs < Math.min(startedNs, maxStartNs)) {
       return `the start of ${node}`;
     }
@@ -125,25 +132,23 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
     if (mayBeTimeout(failure) && machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
       return 'a busy host';
     }
-    return isSlow && isTimeout(failure) ? overloadExcuse : null;
+    return isSlow && mayBeTimeout(failure) && !isLogicError(failure) ? overloadExcuse : null;
   };
 }
 
-/** Whether the client, the database or the service gave up waiting. */
-function isTimeout({ kind, status, sqlState, beginNs, endNs }: FailedRequest): boolean {
-  if (sqlState !== undefined) {
-    return databaseTimeouts.includes(sqlState);
-  }
-  return kind === 'timeout' || status === 504 || (status === 503 && endNs - beginNs >= minInnerTimeoutNs);
+function isLogicError({ sqlState = '' }: FailedRequest): boolean {
+  return logicError.test(sqlState);
 }
 
-function mayBeTimeout(failure: FailedRequest): boolean {
-  return isTimeout(failure) || failure.endNs - failure.beginNs >= minInnerTimeoutNs;
+/** Whether the client, the database or the service may have given up waiting. */
+export function mayBeTimeout({ kind, status, sqlState, beginNs, endNs }: FailedRequest): boolean {
+  const isTimeout = sqlState === undefined ? kind === 'timeout' || status === 504 : databaseTimeouts.includes(sqlState);
+  return isTimeout || endNs - beginNs >= minInnerTimeoutNs;
 }
 
 /** A slow service may shed load, or hide a timeout, after which its circuit breaker fails fast. */
 function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boolean {
-  if (logicError.test(failure.sqlState ?? '')) {
+  if (isLogicError(failure)) {
     return false;
   }
   const soFar = failures.filter(({ kind, endNs }) => kind !== 'other' && endNs <= failure.endNs);

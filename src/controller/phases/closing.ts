@@ -11,6 +11,7 @@
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { minLateFailures } from '../../checker/health/closing.ts';
+import { mayBeTimeout } from '../../checker/health/errors.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
 import type { ClosingValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
@@ -194,8 +195,8 @@ class WindowSearch implements ClosingLoad {
     }
   }
 
-  #addFailure(call: Call, { kind, message }: FailedRequest): void {
-    this.#run.context.onWait?.(`${call.f} to succeed again on ${call.node} (${message})`);
+  #addFailure(call: Call, failure: FailedRequest): void {
+    this.#run.context.onWait?.(`${call.f} to succeed again on ${call.node} (${failure.message})`);
     this.#failures.push(call);
     if (call.beginNs >= this.#lateFromNs && this.#deadline.isExpired()) {
       this.#lateCount++;
@@ -204,18 +205,18 @@ class WindowSearch implements ClosingLoad {
 
     this.#keepKeysOf(call);
     this.#restartWindow(call);
-    this.pace = this.#paceAfter(kind);
+    this.pace = this.#paceAfter(failure);
   }
 
   /**
    * The run's own load may be the reason for failures, through conflicts that nobody has declared
    * or through overload. So if they go on, the load gets lighter. That does not apply to a
-   * service's 5xx or lost connection, which no load excuses.
+   * service's quick 5xx or lost connection, which no load excuses.
    */
-  #paceAfter(kind: FailedRequest['kind']): Pace {
+  #paceAfter(failure: FailedRequest): Pace {
     const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;
     const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
-    const mayComeFromLoad = system.kind === 'replicated' || kind === 'timeout' || kind === 'other';
+    const mayComeFromLoad = system.kind === 'replicated' || failure.kind === 'other' || mayBeTimeout(failure);
     if (!mayComeFromLoad || elapsedMs < Math.min(timeLimitMs, recoveryTimeoutMs / 3)) {
       return 'ordinary';
     }

@@ -138,6 +138,18 @@ describe('an error of a service', () => {
     expect([kinds.length, warnings.length]).toEqual([0, 1]);
   });
 
+  it('is a warning under overload if it is a slow 500, unless that is a deadlock', () => {
+    const calls = [request(4, undefined, 1), request(5, status(500), 1)];
+    expect(check(calls)).toMatchObject({ kinds: [], warnings: [expect.stringContaining('lower --rate')] });
+    const deadlock = { time: 5.5e9, request: 'GET /', status: 500, database: { sqlState: '40P01', message: '' } };
+    expect(check(calls, {}, new Map([['n1', [deadlock]]])).kinds).toEqual(['unexplained-error']);
+  });
+
+  it('is counted as not checked if its meaning is unknown', () => {
+    const { checkers } = check([request(5, { code: 'client-error', message: 'fetch failed' })]);
+    expect(checkers['errors']!([])).toMatchObject({ valid: true, untested: true, stats: { notChecked: 1 } });
+  });
+
   it('may be expected, by what the service has logged, and is still listed', () => {
     const logged = { time: 5.005e9, request: 'GET /', status: 500, logged: 'Error: conflict k7', source: 'db.js:3' };
     const { kinds, errors } = check(errorsFrom(5, 1), { expectedErrors: [/conflict/] }, new Map([['n1', [logged]]]));
