@@ -141,10 +141,11 @@ sub inject_faults {
   my $is_sync = $kind eq 'fdatasync';
   my @kinds   = ($is_sync && $link && -d $link ? 'sync-directory' : $kind, $write && $write->{is_synced} ? 'fdatasync' : ());
   my ($delay, $errno) = apply_rules(\@rules, \@kinds, $write);
+  # Counted at once, because a delayed call may outlast the fault.
+  $counters{ $errno == EIO ? 'eio' : 'enospc' }++ if $errno;
   my $start  = time;
   my $finish = sub {
     if ($errno) {
-      $counters{ $errno == EIO ? 'eio' : 'enospc' }++;
       $counters{failed_since_start}++;
       $seccomp->respond($call, $errno);
     }

@@ -25,7 +25,7 @@ const faultEffect = v.variant('kind', [
   /** All links of the nodes are slow or lossy, or break connections. */
   onNodes('degraded'),
   onNodes('slow-disk'),
-  /** The disks may fail calls or corrupt files. A node that uses one is also `damaged`. */
+  /** The disks may fail calls or corrupt files. A node to which they do is also `damaged`. */
   onNodes('faulty-disk'),
   /** Data may be corrupt, or may not have been written. That outlasts healing. */
   onNodes('damaged'),

@@ -24,7 +24,7 @@ export function overlap(a: Period, b: Period): boolean {
   return a.beginNs <= b.endNs && b.beginNs <= a.endNs;
 }
 
-/** The faults that can excuse something, each with its number in all outputs. */
+/** The faults that may have touched something, each with its number in all outputs. */
 export function noticedFaults(history: readonly Operation[]): (FaultRecord & { readonly number: number })[] {
   return extractFaults(history).flatMap((fault, index) => (fault.unnoticed ? [] : { ...fault, number: index + 1 }));
 }
@@ -46,9 +46,7 @@ export interface HealthyWindow extends Period {
  * for up to `startNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
-  const faults = noticedFaults(history)
-    .filter((fault, _, all) => mayExcuse(fault, all))
-    .flatMap((fault) => withStartup(fault, history, startNs));
+  const faults = excusingFaults(history).flatMap((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
@@ -72,6 +70,10 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
     }
     return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
   });
+}
+
+function excusingFaults(history: readonly Operation[]) {
+  return noticedFaults(history).filter((fault, _, all) => mayExcuse(fault, all));
 }
 
 const slowActionNs = 1e9;
@@ -223,7 +225,7 @@ export function disruptionsOf(history: readonly Operation[], service: Service): 
   const { dependencies, recoveryNs, fallbackNs } = service;
   const mayShareState = dependencies.length > 0 || lastEvent(history, 'connections')?.value.length !== 0;
 
-  const faults = noticedFaults(history).map((fault): Disruption => {
+  const faults = excusingFaults(history).map((fault): Disruption => {
     const { nemesis, number, startTime: beginNs, injectedTime = Infinity, endTime: endNs = Infinity } = fault;
     const kind = kindOf(fault, service);
     const transitions = [

@@ -153,7 +153,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
       }
       const touched: string[] = [];
       for (const [node, baseline] of before) {
-        if (wasUsed(baseline, await disks.counters(node))) {
+        if (affectedCalls(fault, await disks.counters(node)) !== affectedCalls(fault, baseline)) {
           touched.push(node);
         }
         await cluster.restart(node);
@@ -166,9 +166,9 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
   };
 }
 
-/** Every call counts, because one that is still pending may yet turn out slow, or fail. */
-function wasUsed(before: DiskCounters, after: DiskCounters): boolean {
-  return after.operations !== before.operations || after.refused.ENOSPC !== before.refused.ENOSPC;
+/** On a slow disk, every call counts, because a delay is only counted once it is over. */
+function affectedCalls(fault: IoFaultType, { operations, refused }: DiskCounters): number {
+  return { slow: operations, full: refused.ENOSPC, eio: refused.EIO }[fault];
 }
 
 /**

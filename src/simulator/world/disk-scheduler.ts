@@ -164,6 +164,9 @@ export class DiskScheduler {
     const decision = this.#decide(operation);
     const { extraNs, error } = this.faults.sampleEffect(operation.kind);
     this.counters.operations += 1;
+    // The call may outlast the fault, which must know at its end whether it has failed any.
+    const isDoomed = decision.error === null && error !== null;
+    this.errorCounts.EIO += isDoomed ? 1 : 0;
     if (isSync(operation.kind)) {
       this.onSync?.();
     }
@@ -175,7 +178,7 @@ export class DiskScheduler {
       }
       const { code } = outcome.error;
       if (code === 'ENOSPC' || code === 'EIO') {
-        this.errorCounts[code] += 1;
+        this.errorCounts[code] += isDoomed ? 0 : 1;
         if (decision.error === null) {
           this.#injectedErrors.add(outcome.error);
         }

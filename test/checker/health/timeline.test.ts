@@ -37,25 +37,39 @@ require('node:http').createServer((_, response) => {
   response.end(JSON.stringify(process.env.NODE_NAME + '-' + count));
 }).listen(process.env.PORT);`;
 
-it('faults without effect never make a failing service valid', { tags: 'integration' }, async () => {
-  const kinds = ['disk:fault=slow', 'disk:fault=full', 'disk:fault=eio', 'partition', 'network:fault=loss'];
-  const seconds = fc.integer({ min: 1, max: 3 });
-  const fault = (kind: string) =>
-    fc
-      .tuple(fc.constantFrom('n1', 'n2'), seconds, seconds)
-      .map(([node, at, duration]) => `${kind}:nodes=${node}:at=${at}:for=${duration}`);
+/** No full disk refuses this call, and `eio` does not apply to it. */
+const listFiles = "setInterval(() => require('node:fs').readdirSync('/data'), 100);";
 
-  const files = { 'server.cjs': flakyServer, 'system.ts': moduleOf('nodes: 2') };
-  const property = fc.asyncProperty(fc.tuple(...kinds.map(fault)), (faults) =>
-    withService(files, async (_, folder) => {
-      const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', folder];
-      const options = `--backend sim --seed 1 --rate 20 --time-limit 8 --nemesis ${faults.join(',')}`;
-      await run(['run', ...options.split(' '), ...paths]);
+it.each([
+  ['an idle disk', '', ['disk:fault=slow', 'partition', 'network:fault=loss']],
+  ['a disk in use', listFiles, ['disk:fault=full', 'disk:fault=eio', 'action:fault=none']],
+])(
+  'faults without effect never make a failing service valid: %s',
+  { tags: 'integration' },
+  async (_, prelude, kinds) => {
+    const seconds = fc.integer({ min: 1, max: 3 });
+    const fault = (kind: string) =>
+      fc
+        .tuple(fc.constantFrom('n1', 'n2'), seconds, seconds)
+        .map(([node, at, duration]) => `${kind}:nodes=${node}:at=${at}:for=${duration}`);
 
-      const results: Results = JSON.parse(readFileSync(join(folder, 'latest/results.json'), 'utf8'));
-      expect(results.faults.map(({ unnoticed }) => unnoticed)).toEqual(kinds.map(() => true));
-      expect(results.checkers['errors']?.valid).toBe(false);
-    }),
-  );
-  await fc.assert(property, { seed: testSeed(), numRuns: scaled(1), endOnFailure: true });
-});
+    const files = {
+      'server.cjs': prelude + flakyServer,
+      'system.ts': moduleOf('nodes: 2, actions: { nothing: async () => {} }'),
+    };
+    const property = fc.asyncProperty(fc.tuple(...kinds.map(fault)), (faults) =>
+      withService(files, async (_, folder) => {
+        const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', folder];
+        const options = `--backend sim --seed 1 --rate 20 --time-limit 8 --nemesis ${faults.join(',')}`;
+        await run(['run', ...options.split(' '), ...paths]);
+
+        const results: Results = JSON.parse(readFileSync(join(folder, 'latest/results.json'), 'utf8'));
+        expect(results.faults.map(({ unnoticed, action }) => unnoticed || action !== undefined)).toEqual(
+          kinds.map(() => true),
+        );
+        expect(results.checkers['errors']?.valid).toBe(false);
+      }),
+    );
+    await fc.assert(property, { seed: testSeed(), numRuns: scaled(1), endOnFailure: true });
+  },
+);
