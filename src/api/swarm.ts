@@ -15,6 +15,7 @@ import type { SimulationPool } from '../search/pool.ts';
 import type { SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
+import { describeKind } from '../system/kind.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import type { Context } from './progress.ts';
 import { repeatRunIn } from './repeat-run.ts';
@@ -85,7 +86,10 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     emit({ type: 'swarm', counts: tally.counts(), failure: isFailure(run) ? resultOf(run, [], options) : null });
   };
 
-  emit({ type: 'log', message: `swarm of ${count} runs, seeds from ${firstSeed}` });
+  emit({
+    type: 'log',
+    message: `swarm of ${count} runs, seeds from ${firstSeed} · ${describeKind(request.system.definition)}`,
+  });
   await swarm({
     runRequest: request,
     pool,

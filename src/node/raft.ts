@@ -47,6 +47,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
 
   return {
     name: 'raft',
+    kind: 'replicated',
     options: raftOptions,
     image,
     environment: ({ name }, cluster) => ({ RAFT_CHAOS_SETTINGS: JSON.stringify(nodeSettings(name, cluster, '/data')) }),

@@ -7,3 +7,8 @@ export type SystemKind = (typeof systemKinds)[number];
 export function kindOf({ kind, status }: Pick<SystemDefinition, 'kind' | 'status'>): SystemKind {
   return kind ?? (status === undefined ? 'service' : 'replicated');
 }
+
+/** Either kind lacks some tests of the other, so a default is marked as one. */
+export function describeKind(system: Pick<SystemDefinition, 'kind' | 'status'>): string {
+  return system.kind ?? `${kindOf(system)} (default \`kind\`)`;
+}

@@ -22,6 +22,7 @@ import { HistoryWriter } from '../../history/writer.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
 import { withDriverErrors } from '../../system/driver-errors.ts';
+import { describeKind } from '../../system/kind.ts';
 import { recordedEnvironment } from '../../system/module-environment.ts';
 import type { SystemObserver } from '../../system/observer.ts';
 import { createCluster } from '../backend.ts';
@@ -536,7 +537,7 @@ class Recorder {
     const { system, workload, timeLimitMs, seed } = options;
     const facts = [
       system.name,
-      system.kind,
+      describeKind(this.#cluster.system),
       describeNodes(options),
       workload.name,
       `${timeLimitMs / 1000} s`,
