@@ -128,8 +128,9 @@ export class SwarmTally {
   }
 
   #addWarnings({ options, warnings = [], faultKinds = {} }: SwarmRun): void {
-    for (const sentence of warnings) {
-      this.#countWarning({ sentence }, options.seed);
+    // Warnings that differ only in numbers, as of nodes, lines and times, count as one.
+    for (const [key, sentence] of new Map(warnings.map((text) => [text.replaceAll(/\w*\d[\w-]*/g, '#'), text]))) {
+      this.#countWarning({ sentence }, options.seed, key);
     }
     // A scenario uses only some of the named faults, so a short swarm may never get to one.
     for (const kind of options.scenario === undefined ? [] : this.#namedFaults) {
@@ -148,9 +149,10 @@ export class SwarmTally {
   }
 
   /** Keeps the lowest seed, so that the example does not depend on the order in which runs end. */
-  #countWarning(warning: Omit<SwarmWarning, 'runs' | 'seed'>, seed: number): void {
-    const earlier = this.#warnings.get(warning.sentence) ?? { runs: 0, seed };
-    this.#warnings.set(warning.sentence, { ...warning, runs: earlier.runs + 1, seed: Math.min(earlier.seed, seed) });
+  #countWarning(warning: Omit<SwarmWarning, 'runs' | 'seed'>, seed: number, key = warning.sentence): void {
+    const earlier = this.#warnings.get(key);
+    const example = earlier !== undefined && earlier.seed < seed ? earlier : { ...warning, seed };
+    this.#warnings.set(key, { ...example, runs: (earlier?.runs ?? 0) + 1 });
   }
 
   /**

@@ -157,6 +157,11 @@ describe('logs', () => {
     expect(checkLogs([log('n1', ...lines)]).anomalies).toEqual([]);
   });
 
+  it('are valid with a loose phrase, which is quoted', () => {
+    const reason = expect.stringMatching(/suspicious: n1 .* checksum mismatch/);
+    expect(checkLogs([log('n1', 'checksum mismatch')])).toMatchObject({ valid: true, reason });
+  });
+
   it('can be searched for given patterns', () => {
     const patterns = [{ kind: 'slow', pattern: 'took \\d{4,} ms', except: 'compaction' }];
     expect(checkLogs([log('n1', 'panic: x', 'write took 5000 ms')], patterns).anomalies).toMatchObject([

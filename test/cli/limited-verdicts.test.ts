@@ -8,6 +8,7 @@ import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { SwarmRun } from '../../src/search/swarm/worker.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
+import { serverOf, withService } from '../support/tiny-service.ts';
 import { run, runInProcess, start, withDirectory, writeFiles } from './command-line.ts';
 
 const simulated = ['run', '--backend', 'sim', '--seed', '1'];
@@ -123,6 +124,13 @@ describe('a swarm', () => {
     expect(statusOf(98, ['set', 'bank'])).toBe(0);
     expect(statusOf(8, ['set', 'set'])).toBe(2);
     expect(statusOf(98, ['bank', 'bank'])).toBe(2);
+  });
+
+  it('counts warnings that differ in numbers as one, and says that `kind` is not declared', async () => {
+    const server = serverOf("console.log('checksum mismatch', Math.random()); const extra = () => 0;");
+    const { stdout, stderr } = await withService({ 'server.cjs': server }, (args) => run([...args, '--seeds', '2']));
+    expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(/checksum mismatch .*ignorePatterns\) \(2 runs/);
+    expect(stdout + stderr).toContain('service (default `kind`)');
   });
 
   it('shows the warnings of its runs', { tags: 'slow' }, async () => {

@@ -131,10 +131,14 @@ export function searchLogs(
 }
 
 /** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
-export function checkLogs(logs: Iterable<NodeLog>, patterns: readonly LogPattern[] = crashPatterns): CheckerResult {
+export function checkLogs(
+  logs: Iterable<NodeLog>,
+  patterns: readonly LogPattern[] = [...crashPatterns, ...suspiciousPatterns],
+): CheckerResult {
   const found = searchLogs(logs, patterns);
   const result = checkLogMatches(found);
-  return found.lines > 0 ? result : { ...result, valid: 'unknown' };
+  const remarks = (found.suspicious ?? []).map((match) => `; suspicious: ${toAnomaly(match).sentence}`);
+  return { ...result, valid: found.lines > 0 ? result.valid : 'unknown', reason: result.reason + remarks.join('') };
 }
 
 /**

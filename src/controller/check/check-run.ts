@@ -197,24 +197,29 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
   const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety');
   const twoLeaders = areTwoLeadersProven ? [] : twoLeaderWarnings(history);
 
-  // List the nodes that no fault affected, except for a script, which has few faults by design.
-  const requested = spec.nemeses.map(({ name }) => name).filter((name) => !isModule(name));
-  const nemeses = [...requested, ...faults.map(({ nemesis }) => nemesis)];
-  const coverage = spec.script === null ? coverageWarnings(nemeses, machinesOf(spec), faults, history) : [];
-
   return [
     ...twoLeaders,
     ...(spec.unavailableFaults ?? []).map(describeUnavailable),
-    ...uncheckedRules(history),
-    ...restartWarnings(history),
     ...logWarnings(lastEvent(history, 'node-logs')?.value.suspicious),
     ...damageWarnings(history),
     ...closingWarnings(history),
     ...waitWarnings(history),
     ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),
-    ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
-    ...coverage,
+    ...singleRunWarnings(spec, history, faults),
     ...skippedFeatures(history),
+  ];
+}
+
+/** The only warnings that a swarm omits: other runs fill these gaps, and it sums up restarts. */
+export function singleRunWarnings(spec: RunSpec, history: readonly Operation[], faults: Results['faults']): string[] {
+  const requested = spec.nemeses.map(({ name }) => name).filter((name) => !isModule(name));
+  const nemeses = [...requested, ...faults.map(({ nemesis }) => nemesis)];
+  return [
+    ...uncheckedRules(history),
+    ...restartWarnings(history),
+    // A script has few operations and faults by design.
+    ...(spec.script === null ? missedRateWarnings(history, spec.rate) : []),
+    ...(spec.script === null ? coverageWarnings(nemeses, machinesOf(spec), faults, history) : []),
   ];
 }
 

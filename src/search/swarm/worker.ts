@@ -3,11 +3,8 @@
 
 import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
-import { overloadWarning } from '../../checker/health/errors.ts';
-import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
-import { waitWarnings } from '../../checker/health/hangs.ts';
-import { abruptExitWarning } from '../../checker/health/shutdowns.ts';
 import { type ErrorGroup, firstOfEachKind, type OutcomeCounts, type Validity } from '../../checker/verdict.ts';
+import { singleRunWarnings } from '../../controller/check/check-run.ts';
 import { type FindingSummary, summarizeFindings } from '../../controller/failure.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { type Definitions, systemOf } from '../../controller/spec/definitions.ts';
@@ -74,7 +71,7 @@ export default async function executeSwarmTask(
   const { operations, results, ...run } = await simulateRun(options, definitions);
   const { valid, summary, faults } = results;
   const { ok, fail, info } = results.stats;
-  const serviceWarnings = [overloadWarning, abruptExitWarning].filter((warning) => results.warnings?.includes(warning));
+  const omitted = singleRunWarnings(options, operations, faults);
   const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   const rareStates = (observerHooksOf(systemOf(options, definitions)).rareStates ?? []).filter((name) =>
     run.reachedStates.includes(name),
@@ -87,9 +84,7 @@ export default async function executeSwarmTask(
     operations: withHistory ? operations : undefined,
     warnings: [
       ...(hasRestarts(results) ? [restartsWarning] : []),
-      ...serviceWarnings,
-      ...waitWarnings(operations),
-      ...skippedFeatures(operations),
+      ...(results.warnings ?? []).filter((warning) => !omitted.includes(warning)),
     ],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     outcomes: { ok, fail, info },
