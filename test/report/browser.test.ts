@@ -44,17 +44,9 @@ const PAGES = {
 /** From 1 s to 2 s, n1 cannot send to n2. */
 function oneWayRun(): RunData {
   const run = validRun();
-  const target = { shape: 'one-way', groups: [['n1'], ['n2']] };
-  const injection = {
-    index: 0,
-    time: 0,
-    type: 'invoke',
-    process: 'nemesis',
-    f: 'start-partition',
-    value: { target },
-  } as const;
-  const fault = { ...run.results.faults[0]!, nemesis: 'partition', startTime: 1e9, endTime: 2e9, operations: [0] };
-  return { ...run, operations: run.operations.with(0, injection), results: { ...run.results, faults: [fault] } };
+  const effects = [{ kind: 'cut', links: [{ from: 'n1', to: 'n2' }] }] as const;
+  const fault = { ...run.results.faults[0]!, nemesis: 'partition', startTime: 1e9, endTime: 2e9, effects };
+  return { ...run, results: { ...run.results, faults: [fault] } };
 }
 
 /** One of fifty clients reads a value that was replaced long before. */

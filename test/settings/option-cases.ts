@@ -237,7 +237,7 @@ export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> =
     expect(perOperation(leased)).toBeLessThan(0.85 * perOperation(other));
   }),
   'snapshot-every': nodeOptionCase('--option snapshot-every=10', async (outcome, runner) =>
-    expect([count(outcome, 'snapshot') > 0, count(await defaultRun(runner), 'snapshot')]).toEqual([true, 0]),
+    expect(count(outcome, 'snapshot')).toBeGreaterThan(2 * count(await defaultRun(runner), 'snapshot')),
   ),
   limits: nodeOptionCase(
     '--option limits=maxEntriesPerMessage=1 --nemesis kill:nodes=n1:at=0.2:for=1.5',

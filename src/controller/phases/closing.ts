@@ -217,7 +217,11 @@ class WindowSearch implements ClosingLoad {
     const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;
     const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
     const mayComeFromLoad = system.kind === 'replicated' || failure.kind === 'other' || mayBeTimeout(failure);
-    if (!mayComeFromLoad || elapsedMs < Math.min(timeLimitMs, recoveryTimeoutMs / 3)) {
+    if (
+      !mayComeFromLoad ||
+      this.#failures.length < minLateFailures ||
+      elapsedMs < Math.min(timeLimitMs, recoveryTimeoutMs / 3)
+    ) {
       return 'ordinary';
     }
     return elapsedMs < (2 * recoveryTimeoutMs) / 3 ? 'serial' : 'light';

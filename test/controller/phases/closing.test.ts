@@ -116,7 +116,11 @@ describe('a correct store', () => {
         return id;
       },
     });
-    const { valid, closing } = await runStore('ok-plain', { rate: 100 }, { clients: { 'unique-ids': client } });
+    const { valid, closing } = await runStore(
+      'ok-plain',
+      { rate: 100 },
+      { kind: 'replicated', clients: { 'unique-ids': client } },
+    );
     expect([valid, closing?.window?.isReduced]).toEqual([true, isReduced]);
   });
 });

@@ -16,7 +16,14 @@ function query(sql) {
   const messages = [Buffer.concat([Buffer.from('Q'), sized(`${sql}\0`)]), 'X\0\0\0\x04'];
   const socket = connect(5432, 'db').on('error', () => {});
   socket.write(sized('\0\x03\0\0user\0postgres\0\0'));
-  socket.on('data', (reply) => reply.includes('Z\0\0\0\x05') && socket.write(messages.shift()));
+  let reply = '';
+  socket.on('data', (chunk) => {
+    reply += chunk;
+    if (reply.includes('Z\0\0\0\x05')) {
+      reply = '';
+      socket.write(messages.shift());
+    }
+  });
   return new Promise((resolve) => socket.on('close', resolve));
 }
 
