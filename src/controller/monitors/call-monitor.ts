@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { FailingOperation } from '../../history/event-values.ts';
+import { isEvent } from '../../history/events.ts';
 import { faultEventOf } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable } from '../../history/operation-traits.ts';
@@ -50,6 +51,10 @@ export class CallMonitor {
 
   observe(operation: NewOperation): void {
     const { process, type, f } = operation;
+    // The probes before the load may be of a kind that the load does not have.
+    if (isEvent(operation, 'first-operations')) {
+      this.loadKinds.clear();
+    }
     if (process === 'nemesis') {
       this.#trackFaults(operation);
       return;
