@@ -29,7 +29,9 @@ export const broken = {
     const audits = new Map();
     let turn = 0;
     every(500, () => {
-      if (audits.size > 0) return;
+      if (audits.size > 0) {
+        return;
+      }
       const account = `a${(turn++ % 8) + 1}`;
       audits.set(
         account,
@@ -43,7 +45,9 @@ export const broken = {
     });
     return async (call) => {
       const audit = call.op === 'transfer' && audits.get(call.args[0]);
-      if (audit && !(await Promise.race([audit, sleep(100)]))) fail('timed out waiting for the account');
+      if (audit && !(await Promise.race([audit, sleep(100)]))) {
+        fail('timed out waiting for the account');
+      }
       return db(call);
     };
   },
@@ -55,12 +59,18 @@ export const broken = {
     let turn = 0;
     every(4000, async () => {
       const key = [...routes.keys()][turn++ % routes.size];
-      if (routes.get(key)) routes.set(key, await isUp(db));
+      if (routes.get(key)) {
+        routes.set(key, await isUp(db));
+      }
     });
     return (call) => {
-      if (call.op !== 'append') return db(call);
+      if (call.op !== 'append') {
+        return db(call);
+      }
       const [key] = call.args;
-      if (!routes.has(key)) routes.set(key, true);
+      if (!routes.has(key)) {
+        routes.set(key, true);
+      }
       return routes.get(key) ? db(call) : fail('no route to the partition');
     };
   },
@@ -69,11 +79,15 @@ export const broken = {
   'suspended-partition'(db) {
     const suspended = new Map();
     return async (call) => {
-      if (call.op !== 'poll') return (await isUp(db)) ? db(call) : fail('db is down', 503);
+      if (call.op !== 'poll') {
+        return (await isUp(db)) ? db(call) : fail('db is down', 503);
+      }
       const cursors = { ...call.args[0] };
       delete cursors[suspended.get(call.session)];
       return db({ ...call, args: [cursors] }).catch(() => {
-        if (!suspended.get(call.session)) suspended.set(call.session, Object.keys(cursors)[0]);
+        if (!suspended.get(call.session)) {
+          suspended.set(call.session, Object.keys(cursors)[0]);
+        }
         return {};
       });
     };
@@ -87,8 +101,12 @@ export const broken = {
     onStall(() => (batch = 50));
     return async (call) => {
       const head = await db({ op: 'head', args: [] });
-      if (call.op === 'head') backlogEnds.set(call.session, head);
-      if (call.op !== 'changes') return db(call);
+      if (call.op === 'head') {
+        backlogEnds.set(call.session, head);
+      }
+      if (call.op !== 'changes') {
+        return db(call);
+      }
       const start = backlogEnds.get(call.session) ?? fail('no such watch');
       return db({ ...call, args: [...call.args, head - ((head - start) % batch)] });
     };
@@ -101,7 +119,9 @@ export const broken = {
     let lease = 1;
     onStall(() => lease++);
     return (call) => {
-      if (!pinned.has(call.session)) pinned.set(call.session, lease);
+      if (!pinned.has(call.session)) {
+        pinned.set(call.session, lease);
+      }
       return pinned.get(call.session) === lease ? db(call) : fail('the lease has expired', 503);
     };
   },
@@ -111,7 +131,9 @@ export const broken = {
     let errors = 0,
       readyAt = 0;
     every(8000, () => {
-      if (errors >= 3) readyAt = performance.now() + 1500;
+      if (errors >= 3) {
+        readyAt = performance.now() + 1500;
+      }
     });
     const forward = onFailure(db, () => errors++);
     return (call) => (performance.now() < readyAt ? fail('the pool is restarting') : forward(call));
@@ -141,7 +163,9 @@ export const broken = {
       timer = setInterval(beat, 1000);
     async function beat() {
       const up = await isUp(db);
-      if (up && !connected) timer = setInterval(beat, 1000);
+      if (up && !connected) {
+        timer = setInterval(beat, 1000);
+      }
       connected = up;
     }
     return Object.assign((call) => db(call), { drain: () => clearInterval(timer) });
@@ -157,7 +181,9 @@ export const broken = {
       return result;
     }
     async function drain() {
-      while (inFlight > 0) await sleep(100);
+      while (inFlight > 0) {
+        await sleep(100);
+      }
     }
     return Object.assign(handler, { drain });
   },

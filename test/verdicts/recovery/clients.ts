@@ -9,8 +9,12 @@ function connect(node: TestedNode) {
   return <T = void>(op: string) =>
     (...args: unknown[]) =>
       node.post<T>('/', { op, args, session }).catch((error: unknown) => {
-        if (error instanceof ResponseError && error.status === 409) throw new Refused(error.message, 'declined');
-        if (error instanceof ResponseError && error.status === 503) throw new Refused(error.message);
+        if (error instanceof ResponseError && error.status === 409) {
+          throw new Refused(error.message, 'declined');
+        }
+        if (error instanceof ResponseError && error.status === 503) {
+          throw new Refused(error.message);
+        }
         throw error;
       });
 }
@@ -39,7 +43,11 @@ export const clients = {
       seek: async (offsets: Record<string, number>) => Object.assign(cursors, offsets),
       async poll() {
         const polled = await op<PolledRecords>('poll')(cursors);
-        for (const [key, records] of Object.entries(polled)) for (const [offset] of records) cursors[key] = offset + 1;
+        for (const [key, records] of Object.entries(polled)) {
+          for (const [offset] of records) {
+            cursors[key] = offset + 1;
+          }
+        }
         return polled;
       },
     };
@@ -55,7 +63,9 @@ export const clients = {
       },
       async events() {
         const { events, end } = await op<Changes>('changes')(cursor.from, cursor.prefix);
-        if (end < cursor.from) return [];
+        if (end < cursor.from) {
+          return [];
+        }
         cursor.from = end + 1;
         return [{ events }, { progress: end }];
       },

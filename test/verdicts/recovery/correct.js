@@ -11,10 +11,14 @@ export const correct = {
     const retry = (ms) =>
       setTimeout(async () => {
         connected = await isUp(db);
-        if (!connected) retry(Math.min(ms * 5, 20_000));
+        if (!connected) {
+          retry(Math.min(ms * 5, 20_000));
+        }
       }, ms).unref();
     const forward = onFailure(db, () => {
-      if (connected) retry(1000);
+      if (connected) {
+        retry(1000);
+      }
       connected = false;
     });
     return (call) => (connected ? forward(call) : fail('not connected'));
@@ -38,8 +42,14 @@ export const correct = {
       const [steps] = call.args,
         began = clock;
       await sleep(250);
-      if (steps.some(([, key]) => writtenAt[key] > began)) fail('conflict', 409);
-      for (const [f, key] of steps) if (f === 'append') writtenAt[key] = ++clock;
+      if (steps.some(([, key]) => writtenAt[key] > began)) {
+        fail('conflict', 409);
+      }
+      for (const [f, key] of steps) {
+        if (f === 'append') {
+          writtenAt[key] = ++clock;
+        }
+      }
       return db(call);
     };
   },
@@ -51,16 +61,25 @@ export const correct = {
   'late-watches'(db) {
     const watches = new Map();
     let published = 0;
-    onStall(() => watches.forEach((watch) => (watch.endedAt ??= performance.now())));
+    onStall(() => {
+      for (const watch of watches.values()) {
+        watch.endedAt ??= performance.now();
+      }
+    });
     return async (call) => {
       if (call.op === 'changes') {
         const watch = watches.get(call.session);
-        if (!watch || performance.now() - watch.endedAt > 8000) fail('the watch was cancelled', 503);
+        if (!watch || performance.now() - watch.endedAt > 8000) {
+          fail('the watch was cancelled', 503);
+        }
         return db({ ...call, args: [...call.args, watch.endedAt ? 0 : Math.max(watch.backlogEnd, published)] });
       }
       const result = await db(call);
-      if (call.op === 'head') watches.set(call.session, { backlogEnd: result });
-      else setTimeout(() => (published = Math.max(published, result.revision)), 2000);
+      if (call.op === 'head') {
+        watches.set(call.session, { backlogEnd: result });
+      } else {
+        setTimeout(() => (published = Math.max(published, result.revision)), 2000);
+      }
       return result;
     };
   },

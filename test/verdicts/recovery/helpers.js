@@ -20,7 +20,9 @@ export const onFailure = (db, listener) => (call) =>
 export function onStall(listener) {
   let last = performance.now();
   every(100, () => {
-    if (performance.now() - last > 1000) listener();
+    if (performance.now() - last > 1000) {
+      listener();
+    }
     last = performance.now();
   });
 }

@@ -18,7 +18,9 @@ const commands = {
     values[key] = (values[key] ?? 0) + amount;
   },
   cas(key, from, to) {
-    if (values[key] !== from) return false;
+    if (values[key] !== from) {
+      return false;
+    }
     values[key] = to;
     return true;
   },
@@ -30,12 +32,16 @@ const commands = {
   },
   transact: (steps) =>
     steps.map(([f, key, value]) => {
-      if (f === 'append') list(key).push(value);
+      if (f === 'append') {
+        list(key).push(value);
+      }
       return [f, key, f === 'r' ? [...list(key)] : value];
     }),
   update(changes) {
     const changed = Object.entries(changes).filter(([k, v]) => (v === null ? present.delete(k) : present.add(k)));
-    if (changed.length > 0) revisions.push(changed.map((change) => [revisions.length + 1, ...change]));
+    if (changed.length > 0) {
+      revisions.push(changed.map((change) => [revisions.length + 1, ...change]));
+    }
     return { revision: revisions.length, deleted: changed.filter(([, v]) => v === null).map(([key]) => key) };
   },
 };
@@ -74,7 +80,9 @@ export function openStore() {
     commands[op](...args);
   }
   return async ({ op, args }) => {
-    if (op in queries) return queries[op](...args);
+    if (op in queries) {
+      return queries[op](...args);
+    }
     appendFileSync(file, `${JSON.stringify([op, args])}\n`);
     return commands[op](...args);
   };
