@@ -117,8 +117,8 @@ export class Overview {
    * been read.
    */
   #healedIndex = Number.POSITIVE_INFINITY;
-  /** Whether the final restart has begun. Every system is down then, so that is no outage. */
-  #hasRestarted = false;
+  /** Whether the closing phase or the final restart has begun. Their pauses are no outages. */
+  #isClosing = false;
   #hasNemesisInvocations = false;
   /**
    * The last timestamp in the history, in nanoseconds, or null if the history has no timestamps.
@@ -150,8 +150,8 @@ export class Overview {
     if (isEvent(operation, 'recovery')) {
       this.#healedIndex = Math.min(this.#healedIndex, operation.index);
     }
-    if (isEvent(operation, 'final-restart')) {
-      this.#hasRestarted = true;
+    if (isEvent(operation, 'closing') || isEvent(operation, 'final-restart')) {
+      this.#isClosing = true;
     }
     // Traces are checked after the run, but a violation belongs to the faults of its own time.
     if (isEventEnd(operation, 'broken-rule') && typeof operation.value.timeNs === 'number') {
@@ -205,7 +205,7 @@ export class Overview {
       this.#latenciesNs.push(Math.max(0, time - invocation.time));
     }
 
-    if (this.#hasRestarted || this.#traits.isLocal(invocation) || isUnsent(completion)) {
+    if (this.#isClosing || this.#traits.isLocal(invocation) || isUnsent(completion)) {
       return;
     }
     this.requests.began.push(invocation.time);
