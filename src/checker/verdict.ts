@@ -79,9 +79,9 @@ export interface FaultRecord {
   readonly description: string;
   /** A few words for the terminal, if the nemesis and the description do not serve. */
   readonly title?: string | undefined;
-  /** What it does to a single node, such as `isolate`. */
+  /** Its effect on a single node, such as `isolate`. */
   readonly verb?: string | undefined;
-  /** What it did to the cluster. Absent or empty for the faults of other tools. */
+  /** Its effects on the cluster. Absent or empty for the faults of other tools. */
   readonly effects?: readonly FaultEffect[] | undefined;
   /**
    * Set if counters prove that it touched no packet, request or disk call, so that it excuses

@@ -17,7 +17,7 @@ const noValue = v.optional(v.null());
 
 /** Every event's name and the schema of its value, roughly in the order of a run. */
 const eventSchemas = {
-  /** What the workload declares about its operations. It is the first event of a run. */
+  /** The declared traits of the workload's operations. It is the first event of a run. */
   'operation-traits': v.array(values.operationTraits),
   /** Spans the end of startup, until every node has served a client. */
   'first-operations': noValue,

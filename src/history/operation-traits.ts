@@ -1,11 +1,11 @@
-// What a workload's operations are, and what their completions say about the system's health. A run
+// The traits of a workload's operations, and the meaning of their completions for liveness. A run
 // records the workload's declaration in its history, so that the controller (`Run.traits`) and the
 // checkers (`traitsOf`) classify alike, and neither goes by an operation's name.
 
 import { type EventValue, isEventEnd } from './events.ts';
 import type { Operation } from './operation.ts';
 
-/** What the health checks need to know about one kind of operation. */
+/** The properties of one kind of operation that the health checks need. */
 export interface OperationTraits {
   /**
    * Whether it changes data. The default is `write`. The value of a `transaction` is a list of

@@ -47,7 +47,7 @@ export class ClosingWindow {
     this.#keys = new Set(goal.keys);
   }
 
-  /** Begins anew. What was served before need not come again, unless it is what has `failed`. */
+  /** Begins anew. Nodes and kinds that were served need not recur, except those of `failed`. */
   restart(goal: WindowGoal, beginNs: number, failed?: Call): void {
     this.#goal = goal;
     this.#beginNs = beginNs;

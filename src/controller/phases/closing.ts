@@ -259,7 +259,7 @@ class WindowSearch implements ClosingLoad {
       return { durationNs, failing: [], window: null };
     }
     if (!this.#window.isComplete(this.#nowNs)) {
-      // What failed only at first has recovered.
+      // Operations that failed only at first have recovered.
       const isRecent = ({ beginNs }: Call) => beginNs - this.#beginNs > (this.#run.options.recoveryTimeoutMs / 2) * 1e6;
       const failing = summarizeFailures(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
       return { durationNs, failing, window: null };
