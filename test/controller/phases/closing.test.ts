@@ -8,7 +8,6 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { lastEvent } from '../../../src/history/events.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
-import { Refused, type TestedNode } from '../../../src/system/tested-node.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
 /** Simulates a store that one kill at 2 s leaves in the given style. */
@@ -102,25 +101,11 @@ describe('a correct store', () => {
   });
 
   it.each([
-    ['conflict', false],
-    ['undeclared', true],
-  ])('may refuse concurrent requests with the code %s', async (code, isReduced) => {
-    let inFlight = 0;
-    const client = (node: TestedNode) => ({
-      async generate() {
-        const isConflict = inFlight++ > 0;
-        const id = await node.post<string>('/generate', []).finally(() => inFlight--);
-        if (isConflict) {
-          throw new Refused('try again', code);
-        }
-        return id;
-      },
-    });
-    const { valid, closing } = await runStore(
-      'ok-plain',
-      { rate: 100 },
-      { kind: 'replicated', clients: { 'unique-ids': client } },
-    );
+    ['declared', [/status 409/], false],
+    ['undeclared', [], true],
+  ])('may have many %s conflicts', async (_, expectedErrors, isReduced) => {
+    const { valid, closing, stats } = await runStore('ok-conflicts', { workload: 'unique-ids' }, { expectedErrors });
+    expect(stats.info).toBeGreaterThan(20);
     expect([valid, closing?.window?.isReduced]).toEqual([true, isReduced]);
   });
 });

@@ -67,7 +67,22 @@ const fails = {
   'bad-key': (name, key) => name === 'write' && key === 'k2',
 };
 
+let isLocked = false;
+
+/** Refuses a request that overlaps another. */
+async function lockBriefly() {
+  if (isLocked) {
+    throw httpError(409);
+  }
+  isLocked = true;
+  await sleep(30);
+  isLocked = false;
+}
+
 async function handle(name, args) {
+  if (style === 'ok-conflicts') {
+    await lockBriefly();
+  }
   if (faultMs !== null && fails[style]?.(name, ...args)) {
     throw httpError(500);
   }
