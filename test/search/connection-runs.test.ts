@@ -97,12 +97,16 @@ it('resets and cuts the links between programs, but not those of the built-in no
 });
 
 describe('after an outage', { tags: 'slow', timeout: 120_000 }, () => {
-  /** The seeds that kill the dependency for 20 and for 70 seconds. */
-  const short = 18;
-  const long = 54;
-  async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
+  const [short, long] = [20, 70];
+
+  /** Simulates a swarm's first run that kills the dependency for `outageS` seconds. */
+  async function anomaliesOf(style: string, outageS: number, request: Partial<TestRequest> = {}) {
     const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/worker.mjs'));
-    const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed);
+    const spec = Array.from({ length: 100 }, (_, seed) =>
+      drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed),
+    ).find(
+      ({ scenario, nemeses }) => scenario === 'refusing-outage' && Number(nemeses[0]?.options['for']) === outageS,
+    )!;
     const { valid, anomalies } = (await simulateRun(spec, { system: system.definition })).results;
     return valid === true ? [] : [valid, ...new Set(anomalies.map(({ kind }) => kind))];
   }
