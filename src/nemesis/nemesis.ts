@@ -143,7 +143,7 @@ export interface Fault {
   readonly title?: string | undefined;
   /** Makes the title if the fault hits one node, as in `isolate the leader n1`. */
   readonly verb?: string | undefined;
-  /** What it does to the cluster, as far as that is known in advance. */
+  /** Its effects on the cluster, as far as they are known in advance. */
   readonly effects: readonly FaultEffect[];
   /** The operator's action that it runs. */
   readonly action?: Omit<NonNullable<FaultRecord['action']>, 'error' | 'reached'> | undefined;
@@ -177,7 +177,7 @@ export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'lostWrites' |
   readonly observed: Readonly<Record<string, unknown>>;
 }
 
-/** What follows from an exact count of the packets or requests that a fault has touched. */
+/** The evidence from an exact count of the packets or requests that a fault has touched. */
 export function counted(count: number): Pick<Evidence, 'effective' | 'unnoticed'> {
   return { effective: count > 0, unnoticed: count === 0 || undefined };
 }

@@ -37,7 +37,7 @@ export function detectClientBug(thrown: unknown): OperationError | null {
   return { code, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
 }
 
-/** What is known about an operation besides its completion. */
+/** The facts about an operation besides its completion. */
 export interface CallDetails {
   readonly thrown?: unknown;
   /** Whether it sent a request through `node`. Those of drivers and of `fetch` are not seen. */

@@ -45,7 +45,7 @@ export interface Workload<Client extends object = object> {
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
   readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
   /**
-   * What the operations are, keyed by name. One that is not listed is a write that must not block,
+   * The operations' traits, keyed by name. One that is not listed is a write that must not block,
    * whatever its name.
    */
   readonly traits?: Readonly<Record<string, OperationTraits>>;
@@ -181,7 +181,7 @@ export interface Subscription {
   readonly markers: Readonly<Record<string, () => Invocation>>;
   /** How many positions it is behind the last entry that it must deliver, or 0. */
   readonly remaining: number;
-  /** What it reads and where it is, as in `a watch of all keys at revision 7 of 9`. */
+  /** Its keys and its position, as in `a watch of all keys at revision 7 of 9`. */
   readonly description: string;
   /** For how long it has delivered none of what it lacks. */
   readonly idleMs: number;
