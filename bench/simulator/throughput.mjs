@@ -21,17 +21,20 @@ import { resolveSpec } from '../../dist/controller/spec/resolve.js';
 import { loadCode } from '../../dist/controller/spec/user-module.js';
 import { HistoryWriter } from '../../dist/history/writer.js';
 import { parseNemesis } from '../../dist/nemesis/spec.js';
+import { raft } from '../../dist/node/raft.js';
 import { EventQueue } from '../../dist/simulator/world/event-queue.js';
 
 // The faults and the load are fixed, so that figures of different commits can be compared.
 const nemeses = 'partition pause kill power network disk clock membership transfer upgrade restart'.split(' ');
-const workload = { workload: 'broadcast', options: { reads: 0 } };
+const workload = { workload: 'broadcast', options: {} };
+const broadcast = (node) => ({ ...raft.clients.broadcast(node), readEnd: undefined });
+const definitions = { system: { ...raft, clients: { broadcast } } };
 const load = { rate: 200, concurrency: { perNode: 2 }, systemOptions: { 'snapshot-every': '1000' } };
 
 async function simulate(seed, minutes) {
   const code = await loadCode({ workload, nemeses: nemeses.map((name) => parseNemesis(`${name}:every=10`)) });
   const options = resolveSpec({ backend: 'sim', ...code, ...load, timeLimitMs: minutes * 60_000 }, seed);
-  const cluster = createSimulation(options, { traced: false });
+  const cluster = createSimulation(options, { traced: false, ...definitions });
   const run = { writer: null, historyBytes: 0 };
   const sink = {
     append: (text) => {
@@ -44,7 +47,7 @@ async function simulate(seed, minutes) {
   const usedBefore = process.cpuUsage();
   const ended = executeRun({
     options,
-    definitions: {},
+    definitions,
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => run.writer?.append(operation),

@@ -21,7 +21,8 @@ export const seriesOptions = {
   seeds: {
     name: 'seeds',
     type: integerType(1, 1_000_000),
-    description: 'the number of runs, with consecutive seeds; in the simulator, each seed also randomizes the options',
+    description:
+      'the number of runs, with consecutive seeds that take turns at the scenarios; in the simulator, they also randomize the options',
     default: 1,
   },
   keepGoing: {

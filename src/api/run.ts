@@ -57,7 +57,8 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   }
 
   const loaded = await loadRequest(values);
-  const request = { ...loaded, backend: await chooseBackend(loaded, values, count, context) };
+  const backend = await chooseBackend(loaded, values, count, context);
+  const request = { ...loaded, backend, isSeries: values.seeds !== undefined };
   const turnCount = turnCountOf(request, isSwarm(request.backend, count) ? 'swarm' : 'single');
   const seeds = { firstSeed: values.seed ?? randomSeed(turnCount), count };
   if (request.nodeCount !== undefined && request.nodeCount % 2 === 0) {

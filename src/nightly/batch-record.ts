@@ -43,7 +43,7 @@ export interface BatchRecord {
   readonly wasInterrupted: boolean;
 }
 
-export type BatchOptions = RunOptions & { readonly seeds: number; readonly runsDir: string };
+export type BatchOptions = RunOptions & { readonly seeds?: number; readonly runsDir: string };
 export type BatchResult = RunJson | SwarmJson;
 
 /** The result of a single run. A run that failed before it had a history has only the error. */

@@ -171,7 +171,8 @@ async function runBatch(execution: NightlyExecution, batch: Batch): Promise<Batc
     ...(test.workload === null && turn && { workload: turn.workload }),
     ...(turn?.isShortened && { timeLimit: turn.durationMs / 1000 }),
     seed: firstSeed,
-    seeds: runs,
+    // A known failure is repeated as its command says, and not as a turn in a series.
+    ...(test.seed === undefined && { seeds: runs }),
     runsDir: `${execution.folder}/runs`,
   };
   const result = await execution.execute(options, execution.deadlineMs - startedAt.getTime());

@@ -43,7 +43,9 @@ const minShortenedMs = 20_000;
 
 /** The spec of one run for each scenario of a request, the standard scenario first. */
 export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
-  const specs = Array.from({ length: turnCountOf(request, 'single') }, (_, index) => resolveSpec(request, index + 1));
+  const specs = Array.from({ length: turnCountOf(request, 'single') }, (_, index) =>
+    resolveSpec({ ...request, isSeries: true }, index + 1),
+  );
   // The standard scenario also takes the slots that others cannot use.
   return specs.filter((spec) => spec === specs.find(({ scenario }) => scenario === spec.scenario));
 }

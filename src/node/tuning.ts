@@ -8,7 +8,6 @@ export const raftTuning: SystemTuning = {
     opTimeoutMs: 5000,
     recoveryTimeoutMs: 30_000,
     clientsPerNode: 3,
-    workloadOptions: { broadcast: { reads: 2 } },
   },
   // Leases assume a bounded clock drift, so with leases enabled, inject only clock jumps.
   dockerFaults: (options) => ['power', 'disk', hasLeases(options) ? 'clock:fault=jump' : 'clock'],

@@ -17,8 +17,6 @@ export interface SystemTuning {
     readonly opTimeoutMs: number;
     readonly recoveryTimeoutMs: number;
     readonly clientsPerNode: number;
-    /** The options of workloads, also in swarms, such as `{ broadcast: { reads: 3 } }`. */
-    readonly workloadOptions?: Readonly<Record<string, Readonly<Record<string, number>>>>;
   };
   /** More default nemeses, such as `power`. Single simulated runs get them if there is time. */
   readonly dockerFaults?: (options: SystemOptions) => readonly string[];

@@ -46,7 +46,7 @@ export interface BroadcastClient extends ClosableClient {
   deliveries(from: number): Promise<{ readonly boot: number; readonly messages: readonly string[] }>;
   /**
    * A linearizable read: resolves to the position of the last committed message, or 0 if there is
-   * none. Only the workload's option `reads` needs it.
+   * none. Without this method, the workload cannot detect stale reads.
    */
   readEnd?(): Promise<number>;
 }

@@ -11,9 +11,6 @@ export const clientBugCode = 'client-bug';
 /** The error code of a TypeError in a client's own code, unless a response is blamed for it. */
 export const typeErrorCode = 'client-type-error';
 
-/** The error code of an operation that needs an optional method, which the client lacks. */
-export const missingMethodCode = 'missing-method';
-
 /**
  * Describes a programming error in a client, with its source line. Returns null for any other
  * error, such as one of a driver or of `fetch`.

@@ -1,5 +1,5 @@
 import { asChaosError, type ChaosError, UsageError } from '../base/errors.ts';
-import { clientBugCode, clientBugDetector, missingMethodCode } from './client-bugs.ts';
+import { clientBugCode, clientBugDetector } from './client-bugs.ts';
 import { wrongResultCode } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
@@ -19,7 +19,9 @@ export function guardedRun(
   const fail = (thrown: unknown): void => {
     const { message } = asChaosError(thrown, `the workload ${name} failed`);
     const remedy = 'Fix the workload. See docs/reference/workloads.md for an example.';
-    onError(new UsageError('workload-failed', message, { remedy, cause: thrown }));
+    onError(
+      thrown instanceof UsageError ? thrown : new UsageError('workload-failed', message, { remedy, cause: thrown }),
+    );
   };
 
   const guard = (generator: OperationGenerator): OperationGenerator => {
@@ -48,9 +50,6 @@ export function guardedRun(
       if (isBug && error !== undefined) {
         const message = `the client has a bug in ${invocation.f}: ${error.message}`;
         onError(new UsageError(clientBugCode, message, { remedy: fixClient }));
-      } else if (error?.code === missingMethodCode) {
-        const remedy = "Add it to the client in the system's module, or leave out the option.";
-        onError(new UsageError(error.code, error.message, { remedy }));
       } else if (error?.code === wrongResultCode) {
         const remedy = `${fixClient} If the client only passes this value on, the system returned corrupt data.`;
         onError(new UsageError(error.code, error.message, { remedy }));

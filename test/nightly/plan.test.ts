@@ -65,7 +65,11 @@ describe('the default plan', () => {
     const batches = schedule(tests, 10);
     expect(new Set(batches.map(({ turn }) => turn?.workload))).toEqual(plannedOf(tests, 'workload'));
 
-    const request = { ...(await loadRequest(parseOptions(runOptions, etcd))), backend: 'docker' } as const;
+    const request = {
+      ...(await loadRequest(parseOptions(runOptions, etcd))),
+      backend: 'docker',
+      isSeries: true,
+    } as const;
     const faults = batches.flatMap(({ firstSeed }) => resolveSpec(request, firstSeed).nemeses.map(({ name }) => name));
     expect(new Set(faults)).toEqual(plannedOf(tests, 'fault'));
     for (const { firstSeed, turn } of schedule(tests, 60)) {

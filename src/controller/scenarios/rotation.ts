@@ -43,6 +43,12 @@ export function slotOf(context: ScenarioContext, seed: number): Slot {
   return { scenario, seed, round: Math.floor(seed / rotation.length) };
 }
 
+/** The slot of a seed, with the scenario that applies to every system. */
+export function fallbackSlot(context: ScenarioContext, seed: number): Slot {
+  const scenario = present(findScenario(fallbackNames[context.mode]), 'the fallback is a scenario');
+  return { ...slotOf(context, seed), scenario };
+}
+
 /** Plans the run of a slot: by its scenario, or by the fallback if that cannot use the turn. */
 export function planTurn({ scenario, seed, round }: Slot, context: ScenarioContext): NamedPlan {
   const turn = { ...context, round, random: seededRandom(seed).fork('scenario') };
@@ -57,7 +63,7 @@ export function planTurn({ scenario, seed, round }: Slot, context: ScenarioConte
 
 /** Like `planTurn`, without the faults that need a missing feature. */
 export function planAvailable(slot: Slot, context: ScenarioContext, missing: readonly MissingFeature[]): NamedPlan {
-  const { system, mode } = context;
+  const { system } = context;
   const wanted = planTurn(slot, context);
   if (unavailableFaults(wanted.nemeses, system, missing).length === 0) {
     return wanted;
@@ -65,10 +71,9 @@ export function planAvailable(slot: Slot, context: ScenarioContext, missing: rea
 
   let plan = wanted;
   if (!injectsFaults(availableFaults(wanted.nemeses, system, missing))) {
-    const scenario = present(findScenario(fallbackNames[mode]), 'the fallback is a scenario');
     plan = wanted.substitutes
       ? { ...wanted, nemeses: [...wanted.nemeses, ...wanted.substitutes] }
-      : planTurn({ ...slot, scenario }, context);
+      : planTurn(fallbackSlot(context, slot.seed), context);
   }
   return {
     ...plan,

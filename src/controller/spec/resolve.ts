@@ -23,7 +23,7 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { survivesFullRestart } from '../scenarios/allowed-faults.ts';
-import { planAvailable, rotationOf, slotOf } from '../scenarios/rotation.ts';
+import { fallbackSlot, planAvailable, rotationOf, slotOf } from '../scenarios/rotation.ts';
 import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { checkSystem } from './check-system.ts';
@@ -40,6 +40,8 @@ import { validateSpec } from './validate-spec.ts';
  */
 export interface RunRequest extends LoadedCode, ValuesOf<typeof plainOptions & typeof derivedOptions> {
   readonly backend: RunSpec['backend'];
+  /** In a series, the seed selects the scenario. Any other run outside a swarm is `standard`. */
+  readonly isSeries?: boolean;
 }
 
 /**
@@ -78,7 +80,8 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
 
   // How it is tested: the faults and the load.
   const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
-  const plan = chosenNemeses === undefined ? planAvailable(slotOf(context, seed), context, missing) : undefined;
+  const slot = request.isSeries ? slotOf(context, seed) : fallbackSlot(context, seed);
+  const plan = chosenNemeses === undefined ? planAvailable(slot, context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
@@ -99,7 +102,6 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
       name: workload.name,
       module: request.workload?.module ?? null,
       options: {
-        ...defaults?.workloadOptions?.[workload.name],
         ...(hasTransactions && plan?.transactions),
         ...request.workload?.options,
       },

@@ -199,8 +199,7 @@ export const codeOptions = {
     group: 'Faults and checks',
     type: nemesisType,
     description: 'the faults, separated by commas, with options after colons; or the file of a nemesis; or none',
-    defaultDescription:
-      'partition,kill, or all that a replicated system supports; in Docker, user-defined systems take turns at several scenarios',
+    defaultDescription: 'those that the system survives',
   },
 } as const satisfies OptionTable;
 

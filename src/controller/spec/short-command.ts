@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { UsageError } from '../../base/errors.ts';
 import { configFiles, envNameOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
 import { type Fields, isRecord } from '../../base/value-checks.ts';
-import { findScenario } from '../scenarios/table.ts';
+import { fallbackNames } from '../scenarios/table.ts';
 import { commandOf, valuesOfSpec } from './command.ts';
 import { builtInSystems, type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { resolveSpec } from './resolve.ts';
@@ -20,7 +20,7 @@ type Values = ValuesOf<typeof runOptions>;
  */
 export function shortCommandOf(spec: RunSpec, definitions: Definitions, configured?: Fields): string {
   let values = valuesOfSpec(spec);
-  // Defaults depend on other options, on the seed's scenario and on the system, so only resolving
+  // Defaults depend on other options, on the scenario and on the system, so only resolving
   // tells what can be omitted.
   const tryValues = (fewer: Values): void => {
     if (resolvesTo(spec, fewer, definitions)) {
@@ -28,11 +28,7 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
     }
   };
 
-  // The nemeses come first, because a run has a scenario only if they are omitted. The scenario
-  // may also have chosen the number of nodes.
-  if (!process.env[envNameOf('nemesis')] && !process.env[envNameOf('nodes')]) {
-    tryValues(omit(omit(values, 'nemeses'), 'nodeCount'));
-  }
+  // The nemeses come first, because a run has a scenario only if they are omitted.
   for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
     // A flag must stay if an environment variable would take its place.
     if (!process.env[envNameOf(name)]) {
@@ -79,10 +75,10 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
       workload: workload && { ...spec.workload, definition: workloadOf(spec, definitions) },
       userNemeses: definitions.userNemeses,
     };
-    // The command of a swarm's run spells out what its scenario chose, and so has no scenario. So
+    // A command spells out what any scenario but the standard one chose, and so has no scenario. So
     // does that of a run with only some of its faults, or another machine would inject them all.
     const { scenario, unavailableFaults, ...spelledOut } = spec;
-    const isSpelledOut = findScenario(scenario)?.mode === 'swarm' || (unavailableFaults && spec.nemeses.length > 0);
+    const isSpelledOut = scenario !== fallbackNames.single || (unavailableFaults && spec.nemeses.length > 0);
     return isDeepStrictEqual(resolveSpec(request, spec.seed, unavailableFaults), isSpelledOut ? spelledOut : spec);
   } catch (error) {
     if (error instanceof UsageError) {
@@ -100,9 +96,9 @@ function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean 
     if (value === undefined) {
       return false;
     }
-    // Several seeds would make a swarm, and only Docker can keep a cluster.
+    // Seeds would make a swarm or a series, and only Docker can keep a cluster.
     if (name === 'seeds') {
-      return Number(value) !== 1;
+      return Number(value) !== 1 || spec.backend === 'docker';
     }
     if (name === 'keep') {
       return value !== false && spec.backend === 'sim';

@@ -1,20 +1,19 @@
-import { ChaosError } from '../../base/errors.ts';
+import { UsageError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { checkTotalOrder } from '../../checker/log/total-order.ts';
 import type { BroadcastValue, DeliveriesValue } from '../../history/operation.ts';
 import { localRead } from '../../history/operation-traits.ts';
-import type { Completion, Invocation } from '../../system/tested-node.ts';
+import { type Completion, type Invocation, Refused } from '../../system/tested-node.ts';
 import type { BroadcastClient } from '../../system/typed-clients.ts';
-import { missingMethodCode } from '../client-bugs.ts';
 import { mix } from '../generators.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import type { Lag, Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /**
  * Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has
- * delivered. The option `reads` adds that many linearizable reads of the log's end for every nine
- * broadcasts, and lets the read-only clients make more.
+ * delivered. If the client has `readEnd`, there are two linearizable reads of the log's end for
+ * every nine broadcasts, and the read-only clients make more. The option `reads` adds to the two.
  */
 export const broadcast: Workload<BroadcastClient> = {
   name: 'broadcast',
@@ -32,7 +31,7 @@ export const broadcast: Workload<BroadcastClient> = {
     },
     'read-end': async (client) => {
       if (client.readEnd === undefined) {
-        throw new ChaosError(missingMethodCode, "the workload's option `reads` needs the method readEnd()");
+        throw new Refused('the client does not support readEnd', 'not-supported');
       }
       return expectResult('readEnd', await client.readEnd(), resultTypes.number);
     },
@@ -57,7 +56,6 @@ interface ReadCursor {
 
 export class BroadcastRun implements WorkloadRun {
   readonly next: WorkloadRun['next'];
-  readonly nextRead?: WorkloadRun['next'];
   readonly #context: WorkloadContext;
   readonly #cursors = new Map<string, ReadCursor>();
   #messages = 0;
@@ -66,15 +64,20 @@ export class BroadcastRun implements WorkloadRun {
   /** How far all cursors have moved forward. A node that replays its log adds to it again. */
   #progress = 0;
   #hasMarker = false;
+  #canReadEnd = true;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
     const { reads = 0 } = context.options;
-    const readEnd = (): Invocation => ({ f: 'read-end' });
-    if (reads > 0) {
-      this.nextRead = readEnd;
-    }
-    this.next = mix([reads, readEnd], [1, ({ node }) => this.#readMore(node)], [9, ({ node }) => this.probe(node)]);
+    this.next = mix(
+      [2 + reads, () => this.nextRead()],
+      [1, ({ node }) => this.#readMore(node)],
+      [9, ({ node }) => this.probe(node)],
+    );
+  }
+
+  nextRead(): Invocation | 'done' {
+    return this.#canReadEnd ? { f: 'read-end' } : 'done';
   }
 
   probe(node: string): Invocation {
@@ -82,7 +85,10 @@ export class BroadcastRun implements WorkloadRun {
     return { f: 'broadcast', value: `${node}-${this.#messages}` };
   }
 
-  completed({ f }: Invocation, { type, value }: Completion): void {
+  completed({ f }: Invocation, { type, value, error }: Completion): void {
+    if (f === 'read-end' && error?.code === 'not-supported') {
+      this.#stopReadingEnd();
+    }
     if (type !== 'ok') {
       return;
     }
@@ -142,6 +148,15 @@ export class BroadcastRun implements WorkloadRun {
       }
     } while (!deadline.isExpired());
     return false;
+  }
+
+  #stopReadingEnd(): void {
+    this.#canReadEnd = false;
+    if (this.#context.options['reads']) {
+      throw new UsageError('missing-method', "the workload's option `reads` needs the method readEnd()", {
+        remedy: "Add it to the client in the system's module, or leave out the option.",
+      });
+    }
   }
 
   #readMore(node: string): Invocation {

@@ -26,7 +26,9 @@ const system = { module: './database.ts', definition: database };
 /** The options of the runs with the seeds 1 to 5. */
 function series(overrides: Partial<TestRequest> = {}, changes: Partial<SystemDefinition> = {}) {
   const changed = { ...system, definition: { ...database, ...changes } };
-  return [1, 2, 3, 4, 5].map((seed) => specOf({ backend: 'docker', system: changed, ...overrides }, seed));
+  return [1, 2, 3, 4, 5].map((seed) =>
+    specOf({ backend: 'docker', system: changed, isSeries: true, ...overrides }, seed),
+  );
 }
 
 const scenariosOf = (...args: Parameters<typeof series>) => series(...args).map(({ scenario }) => scenario);
@@ -35,9 +37,16 @@ it('gives five seeds five scenarios, and a random seed the standard one', () => 
   expect(scenariosOf()).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'partitions']);
   expect(series().map(({ timeLimitMs }) => timeLimitMs / 1000)).toEqual([30, 60, 90, 40, 60]);
   const drawn = Array.from({ length: 20 }, () =>
-    specOf({ backend: 'docker', system }, randomSeed(turnCountOf(requestOf({ backend: 'docker', system }), 'single'))),
+    specOf(
+      { backend: 'docker', system, isSeries: true },
+      randomSeed(turnCountOf(requestOf({ backend: 'docker', system }), 'single')),
+    ),
   );
   expect(new Set(drawn.map(({ scenario }) => scenario))).toEqual(new Set(['standard']));
+});
+
+it('gives a single run the standard scenario with any seed', () => {
+  expect(new Set(scenariosOf({ isSeries: false }))).toEqual(new Set(['standard']));
 });
 
 it('follows the pauses and partitions of a replicated system with faults that aim at its leaders', () => {

@@ -21,7 +21,7 @@ function planWithout(feature: Feature, fields: Partial<SystemDefinition>, scenar
     system: { module: 'system.ts', definition: { ...gossip, ...fields } },
   });
   const { seed } = scenarioSpecs(request).find((spec) => spec.scenario === scenario)!;
-  return resolveSpec(request, seed, lacking(feature));
+  return resolveSpec({ ...request, isSeries: true }, seed, lacking(feature));
 }
 
 describe('default faults that the machine lacks', () => {

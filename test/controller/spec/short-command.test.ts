@@ -81,11 +81,11 @@ it('resolves to the same spec, whatever the swarm, the scenario and the configur
   const random = seededRandom(1);
   for (let seed = 0; seed < 210; seed++) {
     const request = await requestOf(bases[seed % bases.length] ?? {});
-    const spec = (request.backend === 'sim' ? drawSpec : resolveSpec)(request, seed);
+    const spec = (request.backend === 'sim' ? drawSpec : resolveSpec)({ ...request, isSeries: true }, seed);
     const configured = random.pick(configs);
     const command = shortCommandOf(spec, definitionsOf(request), configured);
     expect(await specOf(command, configured), command).toEqual(
-      request.backend === 'sim' ? { ...spec, scenario: undefined } : spec,
+      spec.scenario === 'standard' ? spec : { ...spec, scenario: undefined },
     );
     expect(restoreCommand(spec, command)).toBe(command);
     if (Object.keys(configured).length === 0) {

@@ -69,7 +69,7 @@ In a clone, after \`npm run build && npm run redis\`. An example needs its packa
 
 | row | command | the control has |
 | --- | --- | --- |
-${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}\` | \`${row.controlSettings ?? optionArgs(row.correction).join(' ')}\` |`).join('\n')}
+${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}${row.settings === undefined && row.scenario > 1 ? ' --seeds 1' : ''}\` | \`${row.controlSettings ?? optionArgs(row.correction).join(' ')}\` |`).join('\n')}
 `;
 }
 

@@ -79,7 +79,9 @@ export default new FoundSuite({ resultsFolder: join(root, 'docs/found/results'),
 /** Runs a case, and adds the figures that the page shows. */
 function measure(testCase, seed, runsDir) {
   let startMs = Date.now();
-  const run = runCommand(testCase, seed, runsDir);
+  // Only in a series does the seed select the scenario.
+  const command = testCase.backend === 'docker' ? `${testCase.command} --seeds 1` : testCase.command;
+  const run = runCommand({ ...testCase, command }, seed, runsDir);
   if (testCase.backend === 'docker') {
     // Building an image may take minutes before the cluster is ready, but only once.
     startMs = Date.parse(JSON.parse(readFileSync(join(run.folder, 'test.json'), 'utf8')).startedAt);
