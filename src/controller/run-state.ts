@@ -22,7 +22,7 @@ import { Clients, type ClientsDeps } from './clients/clients.ts';
 import { CallMonitor } from './monitors/call-monitor.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
 import { DamageMonitor } from './monitors/damage-monitor.ts';
-import { createFailoverTest } from './monitors/failover-monitor.ts';
+import { createServiceMonitor } from './monitors/failover-monitor.ts';
 import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
 import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
@@ -54,7 +54,7 @@ export class Run {
   readonly replicas: ReplicaMonitor;
   readonly writes: ReturnType<typeof createWriteMonitor>;
   /** Undefined for systems that state no failover time. */
-  readonly failoverTest: ReturnType<typeof createFailoverTest> | undefined;
+  readonly service: ReturnType<typeof createServiceMonitor> | undefined;
   /** For each key that failed in the closing phase, how many more operations it must serve. */
   readonly failingKeys = new Map<string, number>();
   readonly #damage = new DamageMonitor();
@@ -90,7 +90,7 @@ export class Run {
     this.steps = new StepFeed(cluster);
     this.replicas = new ReplicaMonitor(cluster, this.record);
     this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs, this.traits);
-    this.failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs, this.traits);
+    this.service = failoverMs === null ? undefined : createServiceMonitor(cluster.clock, failoverMs, this.traits);
 
     this.workloadFailure = cluster.clock.promise<never>((_, reject) => {
       this.#rejectWorkload = reject;
@@ -133,7 +133,7 @@ export class Run {
     if (this.workloadDefinition.converges === true && this.workload.lag === undefined) {
       this.history.push({ ...operation, index: this.history.length });
     }
-    this.failoverTest?.observe(operation);
+    this.service?.observe(operation);
     this.writes.observe(operation);
     this.successes.observe(operation);
     this.calls.observe(operation);

@@ -13,8 +13,8 @@ import { type CancellableSleep, cancellableSleep } from '../base/ports/clock.ts'
 import type { Random } from '../base/random.ts';
 import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
 import { injectAndHeal } from './inject.ts';
-import type { ChosenFault, Fault, Nemesis, RecurringSchedule } from './nemesis.ts';
-import type { FaultDeps, RunningNemesis } from './ports.ts';
+import type { ChosenFault, Fault } from './nemesis.ts';
+import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
 import type { StepFeed } from './steps.ts';
 import { leavesQuorum } from './targets.ts';
 
@@ -42,27 +42,28 @@ const aimChance = 0.6;
 /** The chance that a fault goes ahead although no majority would be left. */
 const outageChance = 0.2;
 
-export interface DenseNemesis {
-  /** Unique within the run. The faults are named `name-1`, `name-2` and so on. */
-  readonly name: string;
-  readonly nemesis: Nemesis;
-  readonly schedule: RecurringSchedule;
-}
+/** This election timeout is assumed if none is stated, and the run's faults cannot force one. */
+const assumedTimeoutMs = 300;
+/** A failover can be much quicker than a timeout, if nodes notice a closed connection. */
+const minMeasuredTimeoutMs = 50;
+/** However slow the measured failover was, the remaining time has room for several faults. */
+const minUnitsPerRun = 10;
+
+type DenseNemesis = ScheduledNemesis<'dense'>;
 
 interface DenseSettings {
   readonly random: Random;
   readonly steps: StepFeed;
-  readonly electionTimeoutMs: number;
-  readonly timeLimitMs: number;
+  readonly minElectionTimeoutMs: number | undefined;
+  readonly measuredFailoverMs: number | undefined;
 }
 
 /** A nemesis with what it has done so far. */
 interface Source extends DenseNemesis {
-  faultCount: number;
   readonly activeFaults: Set<Fault>;
 }
 
-/** The one scheduler of a run's dense nemeses. Their time begins when it is created. */
+/** The one scheduler of a run's dense nemeses. */
 export class DenseScheduler implements RunningNemesis {
   readonly #faultSources: readonly Source[];
   readonly #changeSources: readonly Source[];
@@ -72,11 +73,12 @@ export class DenseScheduler implements RunningNemesis {
   readonly #random: Random;
   readonly #sleeper: CancellableSleep;
   readonly #beginNs: number;
+  readonly #unitMs: number;
   readonly #triggers = new Map<DenseStepKind, { readonly chance: number; stepCount: number }>();
   readonly #attempts: Promise<void>[] = [];
 
   constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, settings: DenseSettings) {
-    const sources = nemeses.map((nemesis) => ({ ...nemesis, faultCount: 0, activeFaults: new Set<Fault>() }));
+    const sources = nemeses.map((nemesis) => ({ ...nemesis, activeFaults: new Set<Fault>() }));
     this.#faultSources = sources.filter(({ nemesis }) => nemesis.impact === 'outage');
     this.#linkSources = sources.filter(({ nemesis }) => nemesis.impact === 'degradation');
     this.#changeSources = sources.filter(({ nemesis }) => nemesis.impact === 'planned-change');
@@ -85,6 +87,7 @@ export class DenseScheduler implements RunningNemesis {
     this.#random = settings.random;
     this.#sleeper = cancellableSleep(ports.cluster.clock);
     this.#beginNs = ports.cluster.clock.nowNs();
+    this.#unitMs = unitMsOf(settings, Math.max(...sources.map((source) => this.#untilEndMs(source))));
     for (const kind of denseStepKinds) {
       const chance = this.#random.pick(repairSteps.includes(kind) ? repairTriggerChances : triggerChances);
       this.#triggers.set(kind, { chance, stepCount: 0 });
@@ -120,7 +123,7 @@ export class DenseScheduler implements RunningNemesis {
     if (remainingMs <= 0) {
       return Number.POSITIVE_INFINITY;
     }
-    return Math.max(endMarginMs / 2, source.faultCount === 0 ? remainingMs / 2 : remainingMs);
+    return Math.max(endMarginMs / 2, source.roundCount === 0 ? remainingMs / 2 : remainingMs);
   }
 
   #onStep(step: TriggerStep): void {
@@ -158,9 +161,9 @@ export class DenseScheduler implements RunningNemesis {
     if (ready.length === 0) {
       return;
     }
-    const unused = ready.filter(({ faultCount }) => faultCount === 0);
+    const unused = ready.filter(({ roundCount }) => roundCount === 0);
     const source = random.pick(unused.length > 0 ? unused : ready);
-    const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(step), source.faultCount + 1);
+    const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(step), source.roundCount + 1);
 
     // Another attempt may have got ahead while this one was choosing.
     if (this.#isReady(source) && (sources !== this.#faultSources || this.#admits(source, chosen.fault, step))) {
@@ -188,7 +191,7 @@ export class DenseScheduler implements RunningNemesis {
 
     const keepsMajority = fault.leavesQuorum && leavesQuorum(this.#ports.cluster, [...allHit, ...fault.hit]);
     // Some nemeses never leave a majority, such as those with `target=all`.
-    const isOverdue = source.faultCount === 0 && allHit.length === 0;
+    const isOverdue = source.roundCount === 0 && allHit.length === 0;
     const interruptsRepair = step !== null && repairSteps.includes(step.kind);
     return keepsMajority || isOverdue || interruptsRepair || this.#random.fraction() < outageChance;
   }
@@ -196,32 +199,32 @@ export class DenseScheduler implements RunningNemesis {
   async #runFault(source: Source, chosen: ChosenFault): Promise<void> {
     const { name, nemesis, schedule, activeFaults } = source;
     const typical = this.#random.pick(nemesis.impact === 'planned-change' ? changeDurations : faultDurations);
-    const durationMs = Math.min(schedule.forMs, this.#toMs(typical * (0.5 + this.#random.fraction())));
+    const durationMs = Math.min(schedule.maxForMs, this.#toMs(typical * (0.5 + this.#random.fraction())));
     const leader = this.#ports.cluster.inspector?.leader?.();
 
-    source.faultCount++;
+    source.roundCount++;
     activeFaults.add(chosen.fault);
-    const named = { name: `${name}-${source.faultCount}`, nemesis: nemesis.name, leader, ...chosen };
+    const named = { name: `${name}-${source.roundCount}`, nemesis: nemesis.name, leader, ...chosen };
     await injectAndHeal(this.#ports, named, () =>
-      this.#sleeper.sleep(Math.max(0, Math.min(durationMs, this.#untilEndMs(schedule)))),
+      this.#sleeper.sleep(Math.max(0, Math.min(durationMs, this.#untilEndMs(source)))),
     );
     activeFaults.delete(chosen.fault);
   }
 
   #isReady(source: Source): boolean {
-    const { schedule, activeFaults } = source;
+    const { beginNs, activeFaults } = source;
     // Two changes of one kind would undo each other, and two degradations would hit most links.
     const isBusy = !this.#faultSources.includes(source) && activeFaults.size > 0;
-    return !isBusy && this.#elapsedMs() >= (schedule.fromMs ?? 0) && this.#remainingMs(source) > 0;
+    return !isBusy && this.#ports.cluster.clock.nowNs() >= beginNs && this.#remainingMs(source) > 0;
   }
 
   /** For how much longer a nemesis may start faults. Not positive once it has finished. */
-  #remainingMs({ schedule, faultCount }: Source): number {
-    return this.#sleeper.isCancelled || faultCount === schedule.times ? 0 : this.#untilEndMs(schedule);
+  #remainingMs(source: Source): number {
+    return this.#sleeper.isCancelled || source.roundCount === source.schedule.times ? 0 : this.#untilEndMs(source);
   }
 
-  #untilEndMs({ untilMs = Number.POSITIVE_INFINITY }: RecurringSchedule): number {
-    return Math.min(untilMs, this.#settings.timeLimitMs) - endMarginMs - this.#elapsedMs();
+  #untilEndMs({ endNs }: Source): number {
+    return (endNs - this.#beginNs) / 1e6 - endMarginMs - this.#elapsedMs();
   }
 
   #elapsedMs(): number {
@@ -229,8 +232,15 @@ export class DenseScheduler implements RunningNemesis {
   }
 
   #toMs(electionTimeouts: number): number {
-    return electionTimeouts * this.#settings.electionTimeoutMs;
+    return electionTimeouts * this.#unitMs;
   }
+}
+
+/** A failover takes about as long as the shortest of the nodes' election timeouts. */
+function unitMsOf({ minElectionTimeoutMs, measuredFailoverMs }: DenseSettings, remainingMs: number): number {
+  return measuredFailoverMs === undefined
+    ? (minElectionTimeoutMs ?? assumedTimeoutMs)
+    : Math.max(minMeasuredTimeoutMs, Math.min(measuredFailoverMs, remainingMs / minUnitsPerRun));
 }
 
 function nodesHitBy({ activeFaults }: Source): readonly string[] {

@@ -1,8 +1,7 @@
 // The vocabulary of fault injection, from the general to the concrete:
 //
 // - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`.
-// - A `Nemesis` is a kind with options and a `Schedule`. `rounds.ts` or `dense.ts` runs it, or
-//   `paced/scheduler.ts` if the cluster sets the pace.
+// - A `Nemesis` is a kind with options and a `Schedule`. `schedulers.ts` runs it.
 // - A `FaultTarget` is one choice that it made, as JSON: `{"shape":"halves","groups":[...]}`.
 // - A `Fault` is made from a target. It is injected and healed, and returns `Evidence` of its
 //   effect.
@@ -24,13 +23,12 @@ export interface Nemesis {
   readonly name: string;
   readonly schedule: Schedule;
   readonly impact: Impact;
+  readonly stopsNodes: boolean;
   /**
    * Chooses the next fault. `first` is the node to target first, and defaults to one of the nodes
    * hit least often.
    */
   choose(cluster: Cluster, first?: string, round?: number): Promise<ChosenFault>;
-  /** If present, each round runs this instead of a single chosen fault. */
-  readonly sequence?: FaultSequence | undefined;
   readonly createFault: NemesisKind['createFault'];
 }
 
@@ -39,31 +37,6 @@ export interface Nemesis {
  * `planned-change` is an operator's procedure, of which a cluster goes through one at a time.
  */
 export type Impact = 'outage' | 'degradation' | 'planned-change';
-
-/** Injects and heals several faults that depend on each other. */
-export type FaultSequence = (round: Round) => Promise<void>;
-
-/** The tools of a sequence of faults. Its waits end early when the nemesis runs out of time. */
-export interface Round {
-  readonly cluster: Cluster;
-  /** One-based. */
-  readonly number: number;
-  readonly forMs: number;
-  readonly load: LoadControl;
-  inject(target: FaultTarget): Promise<ActiveFault>;
-  sleep(durationMs: number): Promise<void>;
-  /** Resolves to the first result of `attempt` that is not null, or to null on timeout. */
-  poll<Result>(timeoutMs: number, attempt: () => Promise<Result | null>): Promise<Result | null>;
-}
-
-export interface ActiveFault {
-  /**
-   * Waits until the unaffected nodes serve their clients, or the system's failover time has clearly
-   * passed.
-   */
-  awaitService(): Promise<void>;
-  heal(): Promise<void>;
-}
 
 export interface LoadControl {
   /**
@@ -75,7 +48,6 @@ export interface LoadControl {
   holdBack(node: string | null): void;
   /** The number of operations that the load has sent to `node`. */
   requestCount(node: string): number;
-  acknowledgedWrites(): number;
 }
 
 export interface ChosenFault {
@@ -83,44 +55,60 @@ export interface ChosenFault {
   readonly fault: Fault;
 }
 
-/**
- * Determines when a nemesis injects faults: either repeatedly, or once at a fixed time. Each fault
- * lasts `forMs`.
- */
-export type Schedule = RecurringSchedule | { readonly atMs: number; readonly forMs: number };
+/** Determines when a nemesis injects faults, and for how long. */
+export type Schedule = SingleFault | TimedSchedule | TriggeredSchedule | PacedSchedule | DenseSchedule;
 
-/**
- * A schedule of recurring faults. Start times are randomized, averaging `everyMs` apart, so that
- * faults from different nemeses overlap in different ways.
- */
-export interface RecurringSchedule {
+interface SingleFault {
+  readonly kind: 'once';
+  readonly atMs: number;
+  readonly forMs: number;
+}
+
+/** Faults occur in this part of the run, counted from its start. The default is all of it. */
+interface Period {
+  readonly fromMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+}
+
+interface Repetition extends Period {
+  /** The nemesis ends after so many faults, or else with its period. */
+  readonly times?: number | undefined;
+}
+
+/** Starts are `everyMs` apart on average, so that different nemeses overlap in different ways. */
+export interface TimedSchedule extends Repetition {
+  readonly kind: 'timed';
   readonly everyMs: number;
   readonly forMs: number;
+}
+
+interface TriggeredSchedule extends Repetition {
+  readonly kind: 'triggered';
   /**
-   * The event that triggers each fault. Absent if faults start at random times.
-   *
    * - `election`: a fault starts shortly after the previous one ends. It lasts until another node
    *   becomes leader, or at most `forMs`.
    * - `write`: a fault starts as soon as every node has acknowledged a write since the previous
    *   one.
    * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is
    *   the first one chosen as a target.
-   * - `dense`: `dense.ts` draws the starts and durations. `forMs` caps those, and may be infinite.
-   *
-   * When `trigger` is set, faults have no fixed interval, and `everyMs` is simply set to `forMs`.
    */
-  readonly trigger?: 'election' | 'write' | 'dense' | StepKind;
-  /**
-   * The number of faults after which the nemesis is finished. Absent if it runs until the time
-   * limit.
-   */
-  readonly times?: number | undefined;
-  /**
-   * The part of the run in which faults occur, in milliseconds since its start. By default, all of
-   * it.
-   */
-  readonly fromMs?: number | undefined;
-  readonly untilMs?: number | undefined;
+  readonly on: 'election' | 'write' | StepKind;
+  readonly forMs: number;
+}
+
+/** The cluster's reactions time the faults. See `paced/scheduler.ts`. */
+interface PacedSchedule extends Period {
+  readonly kind: 'paced';
+  /** The nemesis plays the hard cases with these names. */
+  readonly cases: readonly string[];
+  /** Whether `case=` has named them, so that the nemesis has no plain faults. */
+  readonly playsOnlyCases: boolean;
+}
+
+/** `dense.ts` draws the starts and durations. `maxForMs` may be infinite. */
+interface DenseSchedule extends Repetition {
+  readonly kind: 'dense';
+  readonly maxForMs: number;
 }
 
 /**
@@ -195,6 +183,8 @@ export interface NemesisKind {
   readonly needsMultipleNodes?: true;
   /** Whether it applies only to a system with a leader. */
   readonly needsLeader?: true;
+  /** Whether its faults take nodes out of the cluster, so that a leader must be replaced. */
+  readonly stopsNodes?: true;
   /** Defaults to `outage`. */
   readonly impact?: Impact;
   /**
@@ -202,11 +192,6 @@ export interface NemesisKind {
    * invalid value.
    */
   create(options: NemesisOptions, context: NemesisContext): ChooseTarget;
-  /**
-   * Returns the sequence of faults that these options ask for, if any. Throws a UsageError for an
-   * invalid value.
-   */
-  createSequence?(options: NemesisOptions, context: NemesisContext): FaultSequence | undefined;
   /**
    * Returns the field that this nemesis needs and the system's definition lacks, such as
    * `actions.changeMembers`, or else null.

@@ -2,6 +2,10 @@ import { UsageError, unknownNameError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import type { NemesisOptions } from './nemesis.ts';
 
+export const caseOption = {
+  case: 'plays only this hard case, or several joined by +, again and again; takes no other option than from= and until=',
+};
+
 /**
  * Returns the choice with the given name. If there is none, throws a UsageError that lists the
  * valid choices.

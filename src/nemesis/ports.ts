@@ -1,21 +1,23 @@
 // The interfaces between a nemesis and the run around it. The controller implements the monitors.
 
+import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Operation } from '../history/operation.ts';
-import type { LoadControl, UserNemeses } from './nemesis.ts';
+import type { LoadControl, Nemesis, Schedule, UserNemeses } from './nemesis.ts';
+
 /** The cluster to inject faults into, and the function that records those faults. */
 export interface FaultDeps {
   readonly cluster: Cluster;
   readonly userNemeses?: UserNemeses | undefined;
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
-  /** The test of the run's first failover, or undefined if the run has no such test. */
-  readonly failoverTest?: FailoverTest | undefined;
+  /** This is undefined if the system has no `failoverMs`. */
+  readonly service?: ServiceMonitor | undefined;
   /**
    * Tracks acknowledged writes. Needed by nemeses with `every=write`, which inject a fault once
    * every node has acknowledged one.
    */
   readonly writes?: WriteMonitor;
-  /** Needed by sequences of faults. */
+  /** Hard cases need this. */
   readonly load?: LoadControl;
 }
 
@@ -31,12 +33,8 @@ export interface WriteMonitor {
   acknowledgedWrites(): number;
 }
 
-/**
- * Gives the cluster one undisturbed chance to fail over. The run's first fault stays active until
- * clients are served again or `timeoutMs` has passed. No other fault starts in the meantime. If the
- * fault were healed sooner, a slow failover would look the same as one that never happens.
- */
-export interface FailoverTest {
+/** Reports whether clients are served during a fault. */
+export interface ServiceMonitor {
   /**
    * The maximum time to keep the first fault active while waiting for clients to be served, in
    * milliseconds.
@@ -47,11 +45,20 @@ export interface FailoverTest {
    * start time.
    */
   isServed(sinceNs: number, hit: readonly string[]): boolean;
-  /**
-   * Whether the failover test is finished, so that other faults may start. Set once the run's first
-   * fault is healed, even if that fault left no majority and so tested no failover.
-   */
-  isDone: boolean;
+}
+
+/** A nemesis as part of a run. */
+export interface ScheduledNemesis<Kind extends Schedule['kind'] = Schedule['kind']> {
+  /** The name is unique within the run. The faults are named `name-1`, `name-2` and so on. */
+  readonly name: string;
+  readonly nemesis: Nemesis;
+  readonly schedule: Schedule & { readonly kind: Kind };
+  readonly random: Random;
+  /** The nemesis may act between these times of the cluster's clock. */
+  readonly beginNs: number;
+  readonly endNs: number;
+  /** It has begun so many rounds, including those of the failover test. */
+  roundCount: number;
 }
 
 /** An active nemesis. It runs until all its faults have ended or it is stopped. */

@@ -1,30 +1,18 @@
-// Runs a nemesis on its schedule, in rounds. A round is a pause, a fault (or a sequence of faults),
-// and its healing. Rounds of one nemesis never overlap, but those of different nemeses may.
+// Runs a nemesis on its schedule, in rounds. A round is a pause, a fault, and its healing.
+// Rounds of one nemesis never overlap, but those of different nemeses may.
 //
 // Stopping a nemesis only cuts its waits short, so the current fault is still healed.
 //
 // The *window* is the part of the run in which this nemesis may act. A *trigger* is an event that
-// times a fault: an election, a write, or a step that a node reports, such as a catch-up. The run's
-// first fault may serve as the *failover test*, which waits for the unaffected nodes to serve
-// clients while the other nemeses hold back.
+// times a fault: an election, a write, or a step that a node reports, such as a catch-up.
 
-import { assert, present } from '../base/assert.ts';
-import type { Clock } from '../base/ports/clock.ts';
+import { present } from '../base/assert.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import type { StepKind } from '../system/observer.ts';
-import { type FaultWindow, minGapMs } from './fault-windows.ts';
-import { healFault, injectAndHeal, injectFault, leaderTimeoutMs, queryLeader } from './inject.ts';
-import type {
-  ActiveFault,
-  ChosenFault,
-  Fault,
-  FaultSequence,
-  FaultTarget,
-  Nemesis,
-  RecurringSchedule,
-} from './nemesis.ts';
-import type { FaultDeps, RunningNemesis } from './ports.ts';
+import { injectAndHeal, queryLeader } from './inject.ts';
+import type { ChosenFault, Fault, Nemesis, TimedSchedule } from './nemesis.ts';
+import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
 import { Waits } from './waits.ts';
 
 /**
@@ -50,61 +38,44 @@ const maxStepDelayMs = 20;
  */
 const firstStepTimeoutMs = 1000;
 
+/** Returns half of the mean pause between two faults. Pauses are one to three times this long. */
+export function minGapMs({ everyMs, forMs }: TimedSchedule): number {
+  return (everyMs - forMs) / 2;
+}
+
 /**
  * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy
  * gaps between them. A fault starts only if its full duration fits before the end of the run.
- * `name` must be unique within the run, and the faults are named `name-1`, `name-2` and so on.
  */
-export function scheduleNemesis(
-  name: string,
-  nemesis: Nemesis,
-  ports: FaultDeps,
-  window: FaultWindow & { readonly random: Random },
-): RunningNemesis {
-  return new Rounds(name, nemesis, ports, window);
-}
-
-class Rounds implements RunningNemesis {
-  readonly #name: string;
-  readonly #nemesis: Nemesis;
+export class Rounds implements RunningNemesis {
+  readonly #scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>;
   readonly #ports: FaultDeps;
-  readonly #window: FaultWindow;
   readonly #random: Random;
-  readonly #clock: Clock;
   readonly #wait: Waits;
 
-  constructor(name: string, nemesis: Nemesis, ports: FaultDeps, window: FaultWindow & { readonly random: Random }) {
-    this.#name = name;
-    this.#nemesis = nemesis;
+  constructor(scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>, ports: FaultDeps) {
+    this.#scheduled = scheduled;
     this.#ports = ports;
-    this.#window = window;
-    this.#random = window.random;
-    this.#clock = ports.cluster.clock;
-    this.#wait = new Waits(ports.cluster, window.endNs);
+    this.#random = scheduled.random;
+    this.#wait = new Waits(ports.cluster, scheduled.endNs);
   }
 
   async run(): Promise<void> {
-    const { schedule } = this.#nemesis;
-    const delayNs = this.#window.beginNs - this.#clock.nowNs();
-    if (delayNs > 0) {
-      await this.#wait.sleep(delayNs / 1e6);
-    }
+    const { name, nemesis, schedule, beginNs } = this.#scheduled;
+    const times = schedule.kind === 'once' ? 1 : (schedule.times ?? Number.POSITIVE_INFINITY);
+    await this.#wait.until(beginNs);
 
-    if ('atMs' in schedule) {
-      if (!this.#wait.isStopped) {
-        await this.#runRound(1);
+    while (this.#scheduled.roundCount < times) {
+      const start = await this.awaitStart(false);
+      if (start === null) {
+        return;
       }
-      return;
+      const round = ++this.#scheduled.roundCount;
+      const { target, fault } = await nemesis.choose(this.#ports.cluster, start.node, round);
+      const { leader } = await queryLeader(this.#ports);
+      const named = { name: `${name}-${round}`, nemesis: nemesis.name, target, fault, leader };
+      await injectAndHeal(this.#ports, named, () => this.awaitEnd(fault, leader ?? null));
     }
-
-    assert(schedule.trigger !== 'dense', 'dense faults have no rounds');
-    while (this.#mustYieldToFailoverTest(schedule)) {
-      await this.#wait.sleep(leaderTimeoutMs * this.#ports.cluster.timeScale);
-    }
-    if (schedule.trigger === 'election') {
-      await this.#awaitFirstWrite();
-    }
-    await (schedule.trigger === 'write' ? this.#repeatAfterWrites(schedule) : this.#repeat(schedule, schedule.trigger));
   }
 
   stop(): void {
@@ -112,13 +83,48 @@ class Rounds implements RunningNemesis {
   }
 
   /**
-   * Whether to hold back while another nemesis tests failover with the run's first fault, which
-   * must be undisturbed. A nemesis whose `until=` is about to pass goes ahead anyway.
+   * Waits until the next fault is due, with the shortest pause if `isUrgent`. Resolves to the node
+   * that has triggered it, if any, or to null if there is no further fault.
    */
-  #mustYieldToFailoverTest({ untilMs }: RecurringSchedule): boolean {
-    const isTesting = this.#ports.failoverTest?.isDone === false && !this.#window.injectsFirstFault;
-    const isLastChance = untilMs !== undefined && this.#slackMs() < leaderTimeoutMs * this.#ports.cluster.timeScale;
-    return isTesting && !isLastChance && !this.#wait.isStopped;
+  async awaitStart(isUrgent: boolean): Promise<{ readonly node?: string | undefined } | null> {
+    const { schedule, roundCount } = this.#scheduled;
+    if (schedule.kind === 'once') {
+      return this.#wait.isStopped ? null : {};
+    }
+    if (schedule.kind === 'timed') {
+      const factor = isUrgent ? 1 : 1 + 2 * this.#random.fraction();
+      return (await this.#pause(minGapMs(schedule) * factor)) ? {} : null;
+    }
+
+    if (schedule.on === 'write') {
+      const writes = present(this.#ports.writes, 'every=write requires a write monitor');
+      return (await this.#wait.forWrites(writes, this.#slackMs())) ? {} : null;
+    }
+    if (schedule.on === 'election') {
+      if (roundCount === 0) {
+        await this.#awaitFirstWrite();
+      }
+      const gapMs = triggerDelayMs(this.#random, maxElectionDelayMs * this.#ports.cluster.timeScale);
+      return (await this.#pause(gapMs)) ? {} : null;
+    }
+
+    // On average, the pause before a step is as long as a fault.
+    if (!(await this.#pause(2 * schedule.forMs * this.#random.fraction()))) {
+      return null;
+    }
+    const node = await this.#awaitStep(schedule.on, roundCount + 1);
+    // Only the first fault goes ahead without its trigger.
+    return this.#wait.isStopped || (node === undefined && roundCount > 0) ? null : { node };
+  }
+
+  /** Waits until a fault is due to be healed. `leader` is the node that led when it began. */
+  awaitEnd({ leavesQuorum, hit }: Fault, leader: string | null): Promise<void> {
+    const { schedule } = this.#scheduled;
+    if (schedule.kind === 'triggered' && schedule.on === 'election') {
+      return this.#wait.forElection(leader, schedule.forMs);
+    }
+    const awaitsFailover = schedule.kind !== 'once' && leader !== null && leavesQuorum && hit.includes(leader);
+    return awaitsFailover ? this.#wait.forFailover(leader, schedule.forMs) : this.#wait.sleep(schedule.forMs);
   }
 
   /** Simulated faults can depose every leader before it commits, which would test nothing. */
@@ -131,72 +137,22 @@ class Rounds implements RunningNemesis {
 
   /** How long the next fault can be put off and still end within the window. */
   #slackMs(): number {
-    return this.#wait.remainingMs() - this.#nemesis.schedule.forMs;
+    return this.#wait.remainingMs() - this.#scheduled.schedule.forMs;
   }
 
-  #isFirstFaultOfRun(round: number): boolean {
-    return this.#window.injectsFirstFault && round === 1;
-  }
-
-  async #repeatAfterWrites({ times = Number.POSITIVE_INFINITY }: RecurringSchedule): Promise<void> {
-    const writes = present(this.#ports.writes, 'every=write requires a write monitor');
-    for (let round = 1; round <= times; round++) {
-      const haveAllWritten = await this.#wait.forWrites(writes, this.#slackMs());
-      if (!haveAllWritten) {
-        return;
-      }
-      await this.#runRound(round);
+  /** Resolves to false if no fault fits after the pause. Every nemesis gets its first, though. */
+  async #pause(gapMs: number): Promise<boolean> {
+    if (gapMs > this.#slackMs() && this.#scheduled.roundCount > 0) {
+      return false;
     }
-  }
-
-  /** Runs rounds while they fit. The first always happens, so that every nemesis has a fault. */
-  async #repeat(schedule: RecurringSchedule, trigger: 'election' | StepKind | undefined): Promise<void> {
-    const { times = Number.POSITIVE_INFINITY } = schedule;
-    for (let round = 1; round <= times; round++) {
-      const gapMs = this.#drawGapMs(schedule, round);
-      if (gapMs > this.#slackMs() && round > 1) {
-        return;
-      }
-      await this.#wait.sleep(Math.max(0, Math.min(gapMs, this.#slackMs())));
-
-      let steppingNode: string | undefined;
-      if (trigger !== undefined && trigger !== 'election') {
-        steppingNode = await this.#awaitStep(trigger, round);
-        // Only the first fault goes ahead without its trigger.
-        if (steppingNode === undefined && round > 1) {
-          return;
-        }
-      }
-
-      if (this.#wait.isStopped) {
-        return;
-      }
-      await this.#runRound(round, steppingNode);
-    }
-  }
-
-  /** Draws the length of the pause before a round. */
-  #drawGapMs(schedule: RecurringSchedule, round: number): number {
-    if (schedule.trigger === 'election') {
-      return triggerDelayMs(this.#random, maxElectionDelayMs * this.#ports.cluster.timeScale);
-    }
-    if (schedule.trigger !== undefined) {
-      // On average, the pause is as long as a fault.
-      return 2 * schedule.forMs * this.#random.fraction();
-    }
-    // The run's first fault comes as early as possible. Others wait one to three times as long.
-    const factor = this.#isFirstFaultOfRun(round) ? 1 : 1 + 2 * this.#random.fraction();
-    return minGapMs(schedule) * factor;
+    await this.#wait.sleep(Math.max(0, Math.min(gapMs, this.#slackMs())));
+    return !this.#wait.isStopped;
   }
 
   /**
    * Resolves shortly after a node takes a step of this kind, to that node. Undefined on timeout.
    */
   async #awaitStep(kind: StepKind, round: number): Promise<string | undefined> {
-    if (this.#wait.isStopped) {
-      return undefined;
-    }
-
     // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives
     // it, and the follower resumes from it. Skip zero to two of these reports at random, so that a
     // fault can strike at any of the three points.
@@ -206,78 +162,6 @@ class Rounds implements RunningNemesis {
     const node = await this.#wait.forStep(kind, timeoutMs, skipCount);
     await this.#wait.sleep(triggerDelayMs(this.#random, maxStepDelayMs));
     return node ?? undefined;
-  }
-
-  async #runRound(round: number, firstTarget?: string): Promise<void> {
-    const { sequence } = this.#nemesis;
-    await (sequence ? this.#runSequence(sequence, round) : this.#runFault(round, firstTarget));
-
-    const { failoverTest } = this.#ports;
-    if (failoverTest !== undefined && this.#isFirstFaultOfRun(round)) {
-      failoverTest.isDone = true;
-    }
-  }
-
-  async #runFault(round: number, firstTarget: string | undefined): Promise<void> {
-    const nemesis = this.#nemesis;
-    const { cluster, failoverTest } = this.#ports;
-    const isFirstFault = this.#isFirstFaultOfRun(round);
-    const { target, fault } = isFirstFault
-      ? await chooseQuorumPreserving(nemesis, cluster, firstTarget, round)
-      : await nemesis.choose(cluster, firstTarget, round);
-    const { leader } = await queryLeader(this.#ports);
-
-    const named = { name: `${this.#name}-${round}`, nemesis: nemesis.name, target, fault, leader };
-    await injectAndHeal(this.#ports, named, async () => {
-      const sinceNs = this.#clock.nowNs();
-      await this.#awaitEndOfFault(fault, leader ?? null);
-      if (isFirstFault && fault.leavesQuorum && failoverTest !== undefined) {
-        await this.#wait.forService(failoverTest, fault.hit, sinceNs);
-      }
-    });
-  }
-
-  /** `leader` is the node that led when the fault began. */
-  #awaitEndOfFault({ leavesQuorum, hit }: Fault, leader: string | null): Promise<void> {
-    const { schedule } = this.#nemesis;
-    if ('atMs' in schedule) {
-      return this.#wait.sleep(schedule.forMs);
-    }
-    if (schedule.trigger === 'election') {
-      return this.#wait.forElection(leader, schedule.forMs);
-    }
-    const forcesFailover = leader !== null && leavesQuorum && hit.includes(leader);
-    return forcesFailover ? this.#wait.forFailover(leader, schedule.forMs) : this.#wait.sleep(schedule.forMs);
-  }
-
-  #runSequence(sequence: FaultSequence, round: number): Promise<void> {
-    const wait = this.#wait;
-    let faultCount = 0;
-    return sequence({
-      cluster: this.#ports.cluster,
-      number: round,
-      forMs: this.#nemesis.schedule.forMs,
-      load: present(this.#ports.load, 'a sequence of faults requires control of the load'),
-      inject: (target) => {
-        faultCount++;
-        return this.#injectInSequence(`${this.#name}-${round}.${faultCount}`, target);
-      },
-      sleep: (durationMs) => wait.sleep(Math.min(durationMs, Math.max(0, wait.remainingMs()))),
-      poll: (timeoutMs, attempt) => wait.poll(timeoutMs, attempt),
-    });
-  }
-
-  async #injectInSequence(name: string, target: FaultTarget): Promise<ActiveFault> {
-    const { cluster, failoverTest } = this.#ports;
-    const fault = this.#nemesis.createFault(target, cluster);
-    const { leader } = await queryLeader(this.#ports);
-    const named = { name, nemesis: this.#nemesis.name, target, fault, leader };
-    await injectFault(this.#ports, named);
-
-    return {
-      awaitService: async () => failoverTest && this.#wait.forService(failoverTest, fault.hit, this.#clock.nowNs()),
-      heal: () => healFault(this.#ports, named),
-    };
   }
 }
 

@@ -1,7 +1,9 @@
-import { parseDurationMs } from '../base/duration.ts';
+import { parseDurationMs, type Range } from '../base/duration.ts';
 import { UsageError } from '../base/errors.ts';
 import { stepKinds } from '../system/observer.ts';
-import type { NemesisOptions, RecurringSchedule, Schedule } from './nemesis.ts';
+import type { NemesisKind, NemesisOptions, Schedule } from './nemesis.ts';
+import { parseChoice } from './options.ts';
+import { hardCases } from './paced/agenda.ts';
 
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
@@ -20,7 +22,7 @@ export const scheduleOptions: Readonly<Record<string, string>> = {
 };
 
 /** The values of `every` that name an event instead of an interval. */
-const triggers = ['election', 'write', 'dense', ...stepKinds] as const;
+const triggers = ['election', 'write', ...stepKinds] as const;
 
 const defaultEveryMs = 10_000;
 
@@ -41,19 +43,43 @@ const defaultTriggeredForMs = 1000;
 
 const minDensePeriodMs = 10;
 
-export function isDense(schedule: Schedule): schedule is RecurringSchedule & { readonly trigger: 'dense' } {
-  return 'trigger' in schedule && schedule.trigger === 'dense';
+/** A shorter run may have no time to wait for a reaction. Each nemesis gets one timed fault. */
+export const minPacedMs = 10_000;
+
+/** Together with the options of a nemesis, these facts determine its schedule. */
+export interface RunFacts {
+  readonly timeLimitMs: number;
+  /** Only a replicated system with a node to spare reacts to a fault. Others wait for its end. */
+  readonly hasSpareReplica: boolean;
+}
+
+/** Returns the part of the run in which a schedule's faults occur, in milliseconds. */
+export function periodOf(schedule: Schedule, timeLimitMs: number): Range {
+  return schedule.kind === 'once'
+    ? [schedule.atMs, timeLimitMs]
+    : [schedule.fromMs ?? 0, Math.min(schedule.untilMs ?? timeLimitMs, timeLimitMs)];
+}
+
+/** Whether a nemesis with these options leaves it to the harness when its faults occur. */
+export function leavesTimingOpen(kind: NemesisKind, options: readonly string[]): boolean {
+  return kind.randomOptions !== undefined && !options.some((name) => name in scheduleOptions || name === 'case');
 }
 
 /** Throws a UsageError if the run is too short to fit a fault from this schedule. */
 export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs: number): void {
-  // Dense faults are cut short to fit.
-  const forMs = isDense(schedule) ? minDensePeriodMs : schedule.forMs;
   const usageError = (problem: string, remedy: string) =>
     new UsageError('bad-nemesis', `nemesis ${spec}: ${problem}`, { remedy });
   const end = `the run ends after ${timeLimitMs / 1000} s`;
 
-  if ('atMs' in schedule && schedule.atMs + forMs > timeLimitMs) {
+  const [beginMs, endMs] = periodOf(schedule, timeLimitMs);
+  if (schedule.kind === 'paced' && endMs - beginMs < minPacedMs) {
+    const problem = `hard cases need at least ${minPacedMs / 1000} s; ${end}`;
+    throw usageError(problem, 'Increase --time-limit, or widen the period between from= and until=.');
+  }
+
+  // Dense and paced faults are cut short to fit.
+  const forMs = 'forMs' in schedule ? schedule.forMs : minDensePeriodMs;
+  if (schedule.kind === 'once' && schedule.atMs + forMs > timeLimitMs) {
     throw usageError(`the fault ends after ${(schedule.atMs + forMs) / 1000} s, but ${end}`, 'Increase --time-limit.');
   }
   if (forMs > timeLimitMs) {
@@ -63,49 +89,74 @@ export function checkFitsTimeLimit(spec: string, schedule: Schedule, timeLimitMs
     );
   }
 
-  if ('atMs' in schedule) {
-    return;
-  }
-  const { fromMs = 0, untilMs = timeLimitMs } = schedule;
-  if (fromMs < 0 || fromMs + forMs > Math.min(untilMs, timeLimitMs)) {
+  if (beginMs < 0 || beginMs + forMs > endMs) {
     throw usageError(`no fault of ${forMs / 1000} s fits between from= and until=; ${end}`, 'Widen that period.');
   }
 }
 
-/**
- * Parses the `every`, `at`, `for` and `times` options. Throws a UsageError if they leave no gap
- * between faults.
- */
-export function parseSchedule(options: NemesisOptions): Schedule {
-  if (options.has('at')) {
-    return parseSingleFault(options);
+/** Determines the schedule of a nemesis. Throws a UsageError if its options conflict. */
+export function resolveSchedule(kind: NemesisKind, options: NemesisOptions, run: RunFacts): Schedule {
+  if (options.has('case') && casesOf(kind).length > 0) {
+    return parseCases(kind, options, run);
   }
-  const limits = {
-    times: parseTimes(options),
-    fromMs: durationMs(options, 'from'),
-    untilMs: durationMs(options, 'until'),
-  };
+  const setsPace = run.hasSpareReplica && run.timeLimitMs >= minPacedMs;
+  if (setsPace && leavesTimingOpen(kind, [...options.keys()]) && !options.has('call')) {
+    // Options such as `target=one` are binding, and hard cases would not keep to them.
+    return { kind: 'paced', cases: options.size > 0 ? [] : casesOf(kind), playsOnlyCases: false };
+  }
+  return options.has('at') ? parseSingleFault(options) : parseRepetition(options, run);
+}
 
-  const trigger = triggers.find((name) => name === options.get('every'));
-  if (trigger !== undefined) {
-    const forMs =
-      durationMs(options, 'for') ?? (trigger === 'dense' ? Number.POSITIVE_INFINITY : defaultTriggeredForMs);
-    if (forMs <= 0) {
+function casesOf(kind: NemesisKind): readonly string[] {
+  return hardCases.filter(({ nemeses }) => nemeses.some((name) => name === kind.name)).map(({ name }) => name);
+}
+
+function parseCases(kind: NemesisKind, options: NemesisOptions, run: RunFacts): Schedule {
+  const usageError = (problem: string, remedy: string) =>
+    new UsageError('bad-nemesis', `nemesis ${kind.name}: case= ${problem}`, { remedy });
+  const other = [...options.keys()].find((name) => !['case', 'from', 'until'].includes(name));
+  if (other !== undefined) {
+    const remedy = `Omit ${other}=. A hard case chooses its own nodes and times, within from= and until=.`;
+    throw usageError(`cannot be combined with ${other}=`, remedy);
+  }
+  if (!run.hasSpareReplica) {
+    throw usageError('requires a replicated system with at least 3 nodes', 'Add nodes (--nodes 3), or omit case=.');
+  }
+
+  const names = new Set(options.get('case')!.split('+'));
+  const cases = [...names].map((name) => parseChoice(name, casesOf(kind), `${kind.name} case`));
+  return { kind: 'paced', cases, playsOnlyCases: true, ...parsePeriod(options) };
+}
+
+function parsePeriod(options: NemesisOptions) {
+  return { fromMs: durationMs(options, 'from'), untilMs: durationMs(options, 'until') };
+}
+
+function parseRepetition(options: NemesisOptions, { timeLimitMs }: RunFacts): Schedule {
+  const limits = { times: parseTimes(options), ...parsePeriod(options) };
+  const every = options.get('every');
+  const on = triggers.find((name) => name === every);
+  if (on !== undefined || every === 'dense') {
+    const forMs = durationMs(options, 'for');
+    if (forMs !== undefined && forMs <= 0) {
       throw new UsageError('bad-nemesis', 'for= must be greater than 0', {
-        remedy: `For example every=${trigger}:for=1.`,
+        remedy: `For example every=${every}:for=1.`,
       });
     }
-    return { everyMs: forMs, forMs, trigger, ...limits };
+    return on === undefined
+      ? { kind: 'dense', maxForMs: forMs ?? Number.POSITIVE_INFINITY, ...limits }
+      : { kind: 'triggered', on, forMs: forMs ?? defaultTriggeredForMs, ...limits };
   }
 
-  const everyMs = durationMs(options, 'every') ?? defaultEveryMs;
+  const everyMs =
+    durationMs(options, 'every') ?? (options.has('for') ? defaultEveryMs : Math.min(defaultEveryMs, timeLimitMs));
   const forMs = parseDurationMs(options.get('for') ?? String(everyMs / 2 / 1000), 'nemesis option for');
   if (forMs <= 0 || forMs >= everyMs) {
     throw new UsageError('bad-nemesis', `for= must be greater than 0 and less than every=${everyMs / 1000}`, {
       remedy: 'Leave a gap in which the cluster can recover, for example for=5:every=10.',
     });
   }
-  return { everyMs, forMs, ...limits };
+  return { kind: 'timed', everyMs, forMs, ...limits };
 }
 
 function parseSingleFault(options: NemesisOptions): Schedule {
@@ -116,7 +167,7 @@ function parseSingleFault(options: NemesisOptions): Schedule {
     const message = 'a single fault needs at >= 0 and for > 0, without every=, times=, from= or until=';
     throw new UsageError('bad-nemesis', message, { remedy: 'For example at=5:for=4. Omit at= for repeated faults.' });
   }
-  return { atMs, forMs };
+  return { kind: 'once', atMs, forMs };
 }
 
 function parseTimes(options: NemesisOptions): number | undefined {

@@ -20,7 +20,7 @@ import { restart } from './faults/restart.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
-import { checkFitsTimeLimit, defaultEvery, isDense, parseSchedule, scheduleOptions } from './schedule.ts';
+import { checkFitsTimeLimit, type RunFacts, resolveSchedule, scheduleOptions } from './schedule.ts';
 
 /** The nemeses that need no dependency, no actions of the system's own, and no Kubernetes. */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
@@ -101,11 +101,11 @@ export function fitsClusterSize({ name }: NemesisSpec, nodeCount: number): boole
   return nodeCount > 1 || getNemesisKind(name).needsMultipleNodes !== true;
 }
 
-/** Throws a UsageError if the spec is invalid or `timeLimitMs` is too short to fit a fault. */
+/** Throws a UsageError if the spec is invalid or the run is too short to fit a fault. */
 export function createNemesis(
   spec: NemesisSpec,
   context: NemesisContext,
-  timeLimitMs = Number.POSITIVE_INFINITY,
+  run: RunFacts = { timeLimitMs: Number.POSITIVE_INFINITY, hasSpareReplica: context.nodes.length > 2 },
 ): Nemesis {
   const { kind, options } = resolveNemesis(spec, context.userNemeses);
   const { name } = kind;
@@ -115,19 +115,10 @@ export function createNemesis(
     });
   }
 
-  if (!hasSchedule(spec)) {
-    options.set('every', defaultEvery(timeLimitMs));
-  }
-  const schedule = parseSchedule(options);
-  const chooseTarget = kind.create(options, isDense(schedule) ? context : { ...context, knownLeader: undefined });
-  checkFitsTimeLimit(formatNemesis(spec), schedule, timeLimitMs);
-
-  const sequence = kind.createSequence?.(options, context);
-  if (sequence !== undefined && isDense(schedule)) {
-    throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(spec)}: a sequence of faults cannot be dense`, {
-      remedy: 'Give it an interval, such as every=10.',
-    });
-  }
+  const schedule = resolveSchedule(kind, options, run);
+  const knownLeader = schedule.kind === 'dense' ? context.knownLeader : undefined;
+  const chooseTarget = kind.create(options, { ...context, knownLeader });
+  checkFitsTimeLimit(formatNemesis(spec), schedule, run.timeLimitMs);
 
   const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
     const target = await chooseTarget(cluster, first, round);
@@ -137,7 +128,7 @@ export function createNemesis(
     name,
     schedule,
     choose,
-    sequence,
+    stopsNodes: kind.stopsNodes === true,
     impact: kind.impact ?? 'outage',
     createFault: kind.createFault,
   };
@@ -145,7 +136,7 @@ export function createNemesis(
 
 /** Whether a spec says when its faults occur, or for how long. */
 export function hasSchedule({ options }: NemesisSpec): boolean {
-  return ['every', 'for', 'at'].some((name) => name in options);
+  return ['every', 'for', 'at', 'case'].some((name) => name in options);
 }
 
 /** Whether a nemesis may erase a node's data. A user-defined one may do anything. */
@@ -174,6 +165,13 @@ export function requestedFaultCount(specs: readonly NemesisSpec[]): number | nul
 /** Throws a UsageError for an unknown nemesis or option. */
 function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses | undefined) {
   const kind = getNemesisKind(name, userNemeses);
+  if (kind === partition && options['shape'] === 'diverge') {
+    throw new UsageError('bad-nemesis', 'nemesis partition: hard cases have replaced shape=diverge', {
+      remedy:
+        'Use partition:case=outdated-candidate for log=longer, case=interrupted-catch-up for log=compacted, ' +
+        'or case=diverged-follower for log=shorter. Join several with +, and omit every= and for=.',
+    });
+  }
   const known = Object.keys({ ...scheduleOptions, ...kind.options });
   const unknown = Object.keys(options).find((option) => !known.includes(option));
   if (unknown === undefined) {

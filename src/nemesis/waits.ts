@@ -3,12 +3,12 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { findLeader } from '../cluster/status.ts';
 import type { DenseStepKind } from '../system/observer.ts';
 import { leaderTimeoutMs } from './inject.ts';
-import type { FailoverTest, WriteMonitor } from './ports.ts';
+import type { ServiceMonitor, WriteMonitor } from './ports.ts';
 import { waitForStep } from './steps.ts';
 
 const electionPollMs = 2;
 const writePollMs = 2;
-const sequencePollMs = 20;
+const defaultPollMs = 20;
 
 /** The things that a nemesis waits for between and during its faults. `stop` ends every wait. */
 export class Waits {
@@ -45,11 +45,18 @@ export class Waits {
     return this.#sleeper.sleep(durationMs);
   }
 
+  /** Sleeps until this time of the cluster's clock, unless it has passed. */
+  async until(timeNs: number): Promise<void> {
+    if (timeNs > this.#clock.nowNs()) {
+      await this.sleep((timeNs - this.#clock.nowNs()) / 1e6);
+    }
+  }
+
   /** Resolves to the first result of `attempt` that is not null, or to null on timeout. */
   poll<Result>(
     timeoutMs: number,
     attempt: () => Promise<Result | null>,
-    intervalMs = sequencePollMs * this.#cluster.timeScale,
+    intervalMs = defaultPollMs * this.#cluster.timeScale,
   ): Promise<Result | null> {
     const deadlineNs = Math.min(this.#endNs, this.#clock.nowNs() + timeoutMs * 1e6);
     return pollUntil(this.#clock, intervalMs, { isExpired: () => !this.#hasTimeUntil(deadlineNs) }, attempt);
@@ -91,9 +98,9 @@ export class Waits {
    * Waits until the nodes outside `hit` serve their clients, during a fault that began at
    * `sinceNs`.
    */
-  async forService(test: FailoverTest, hit: readonly string[], sinceNs: number): Promise<void> {
-    const deadlineNs = Math.min(this.#endNs, sinceNs + test.timeoutMs * 1e6);
-    while (this.#hasTimeUntil(deadlineNs) && !test.isServed(sinceNs, hit)) {
+  async forService(service: ServiceMonitor, hit: readonly string[], sinceNs: number): Promise<void> {
+    const deadlineNs = Math.min(this.#endNs, sinceNs + service.timeoutMs * 1e6);
+    while (this.#hasTimeUntil(deadlineNs) && !service.isServed(sinceNs, hit)) {
       await this.sleep(leaderTimeoutMs * this.#cluster.timeScale);
     }
   }

@@ -3,13 +3,13 @@ import { seededRandom } from '../../src/base/random.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
-import { scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { NodeStatus } from '../../src/system/node-status.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { scaled } from '../support/scale.ts';
 import { specOf } from '../support/spec.ts';
+import { runNemeses } from './run-nemeses.ts';
 import { withOverrides } from './with-overrides.ts';
 
 it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
@@ -115,26 +115,19 @@ it('an isolated leader is reconnected only after a failover, or after twice the 
   const faultDuration = async (electedAfterMs: number): Promise<number> => {
     const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
     await simulation.drive(simulation.start());
-    const beginNs = simulation.clock.nowNs();
+    const times: number[] = [];
     // Makes the nodes report a new leader late, like a system with slow elections.
     const leads = (name: string) =>
-      name === 'n1' || (name === 'n2' && simulation.clock.nowNs() - beginNs > electedAfterMs * 1e6);
+      name === 'n1' || (name === 'n2' && simulation.clock.nowNs() - (times[0] ?? Infinity) > electedAfterMs * 1e6);
     const slow = withOverrides(simulation, {
       inspector: null,
       system: { ...raft, status: async ({ name }) => ({ isLeader: leads(name), term: name === 'n2' ? 2 : 1 }) },
     });
-    const times: number[] = [];
     const ports: FaultDeps = { cluster: slow, record: () => times.push(simulation.clock.nowNs()) };
-    const random = seededRandom(1);
-    const nemesis = createNemesis(parseNemesis('partition:shape=isolate-leader:every=4:for=2'), {
-      random,
-      nodes: simulation.nodes,
-    });
-    const time = { random, beginNs, endNs: beginNs + 10e9, injectsFirstFault: false };
-    await simulation.drive(scheduleNemesis('partition-1', nemesis, ports, time).run());
+    await simulation.drive(runNemeses(['partition:shape=isolate-leader:every=4:for=2'], ports, 10_000));
     return ((times[2] ?? 0) - (times[1] ?? 0)) / 1e9;
   };
-  expect(await faultDuration(2000)).toBeCloseTo(2, 1);
-  expect(await faultDuration(5500)).toBeGreaterThan(2.3);
+  expect(await faultDuration(1000)).toBeCloseTo(2, 1);
+  expect(await faultDuration(3000)).toBeGreaterThan(2.3);
   expect(await faultDuration(60_000)).toBeLessThan(4.7);
 });

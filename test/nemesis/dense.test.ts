@@ -97,7 +97,7 @@ it('honors for=, times=, from=, until= and nodes=', async () => {
 it.each([
   ['docker', 'kill:every=dense', 'wrong-backend'],
   ['docker', 'power:call=tear', 'wrong-backend'],
-  ['sim', 'partition:shape=diverge:every=dense', 'bad-nemesis'],
+  ['sim', 'partition:case=rival-logs:every=dense', 'bad-nemesis'],
   ['sim', 'kill:every=dense:at=1', 'bad-nemesis'],
   ['sim', 'kill:every=dense:for=0', 'bad-nemesis'],
   ['sim', 'kill:every=dense:from=2:until=1', 'bad-nemesis'],

@@ -2,17 +2,16 @@
 
 import { expect, it } from 'vitest';
 import { cancellableSleep, sleep } from '../../src/base/ports/clock.ts';
-import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
-import { scheduleNemesis } from '../../src/nemesis/rounds.ts';
-import { createNemesis, getNemesisKind, parseNemesis } from '../../src/nemesis/spec.ts';
+import { getNemesisKind } from '../../src/nemesis/spec.ts';
 import { waitForStep } from '../../src/nemesis/steps.ts';
 import { type StepKind, stepKinds, type TriggerStep } from '../../src/system/observer.ts';
 import { callNode, untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
+import { runNemeses } from './run-nemeses.ts';
 import { withOverrides } from './with-overrides.ts';
 
 it.each(stepKinds)('faults with every=%s hit the node that has just taken such a step', async (kind) => {
@@ -32,16 +31,7 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
       faults.push({ node, atNs: clock.nowNs() });
     }
   };
-  const runNemesis = (spec: string) => {
-    const context = { random: seededRandom(1), nodes: cluster.nodes };
-    const time = {
-      beginNs: clock.nowNs(),
-      endNs: clock.nowNs() + 12e9,
-      injectsFirstFault: false,
-      random: seededRandom(2),
-    };
-    return scheduleNemesis(spec, createNemesis(parseNemesis(spec), context), { cluster, record }, time).run();
-  };
+  const runNemesis = (spec: string) => runNemeses([spec], { cluster, record }, 12_000);
   const run = async () => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');

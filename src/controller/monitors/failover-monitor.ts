@@ -2,7 +2,7 @@ import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import { isServed, type TraitTable } from '../../history/operation-traits.ts';
-import type { FailoverTest } from '../../nemesis/ports.ts';
+import type { ServiceMonitor } from '../../nemesis/ports.ts';
 
 /**
  * Extra time for the first fault, in milliseconds. If clients are still not served when the
@@ -29,17 +29,16 @@ interface Attempts {
 }
 
 /** Watches client operations during a fault to determine whether the system keeps serving them. */
-export function createFailoverTest(
+export function createServiceMonitor(
   clock: Clock,
   failoverMs: number,
   traits: TraitTable,
-): FailoverTest & { readonly observe: (operation: NewOperation) => void } {
+): ServiceMonitor & { readonly observe: (operation: NewOperation) => void } {
   const latest = new Map<string, Attempts>();
   const inFlight = new Map<NewOperation['process'], { readonly attempts: Attempts; readonly startNs: number }>();
 
   return {
     timeoutMs: failoverMs + marginMs,
-    isDone: false,
 
     observe: (operation) => {
       const { process, type, f, node = '' } = operation;

@@ -3,16 +3,13 @@
 
 import { asChaosError } from '../../base/errors.ts';
 import { sleep, toDelayMs } from '../../base/ports/clock.ts';
-import { DenseScheduler } from '../../nemesis/dense.ts';
-import { faultWindows } from '../../nemesis/fault-windows.ts';
-import { PacedScheduler } from '../../nemesis/paced/scheduler.ts';
 import { replayFaults } from '../../nemesis/plan.ts';
 import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
-import { scheduleNemesis } from '../../nemesis/rounds.ts';
-import { isDense } from '../../nemesis/schedule.ts';
+import { Schedulers } from '../../nemesis/schedulers.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
 import type { Run } from '../run-state.ts';
-import { isPaced } from '../scenarios/pace.ts';
+import { runFactsOf } from '../spec/run-spec.ts';
+
 /** Runs clients and nemeses until time is up and all faults are healed. The load goes on. */
 export async function applyLoadAndFaults(run: Run): Promise<void> {
   const { options, clients, context } = run;
@@ -24,26 +21,21 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
   }
 
   const nemeses = createNemeses(run);
-  const faultsDone = nemeses.map((nemesis) => nemesis.run());
-  const stopNemeses = (): void => {
-    for (const nemesis of nemeses) {
-      nemesis.stop();
-    }
-  };
+  const faultsDone = nemeses.run();
 
   try {
-    await awaitEndOfPhase(run, Promise.all(faultsDone));
+    await awaitEndOfPhase(run, faultsDone);
     if (run.ending.kind === 'cut-off') {
       return;
     }
 
     context.onPhase('healing');
-    stopNemeses();
-    await Promise.all(faultsDone);
+    nemeses.stop();
+    await faultsDone;
     await run.cluster.healAll();
     await extendLoad(run);
   } catch (error) {
-    stopNemeses();
+    nemeses.stop();
     await clients.stop();
     throw error;
   }
@@ -70,81 +62,34 @@ async function extendLoad({ cluster, options, successes, interrupt, offsets }: R
   }
 }
 
-function createNemeses(run: Run): readonly RunningNemesis[] {
-  const { context, cluster, failoverTest, writes } = run;
+function createNemeses(run: Run): RunningNemesis {
+  const { context, cluster, service, writes } = run;
   const ports: FaultDeps = {
     cluster,
     userNemeses: context.definitions.userNemeses,
     record: (operation) => run.record({ process: 'nemesis', ...operation }),
-    failoverTest,
+    service,
     writes,
     load: {
       restrict: (limit) => run.clients.restrict(limit),
       holdBack: (node) => run.clients.holdBack(node),
       requestCount: (node) => run.clients.requestCount(node),
-      acknowledgedWrites: writes.acknowledgedWrites,
     },
   };
 
   const plan = context.scriptedFaults ?? run.options.script?.faults;
-  return plan === undefined ? scheduleNemeses(run, ports) : [replayFaults(plan, ports, run.offsets.originNs)];
+  return plan === undefined ? scheduleNemeses(run, ports) : replayFaults(plan, ports, run.offsets.originNs);
 }
 
-/** Gives each of the run's nemeses its own random stream and its window of time. */
-function scheduleNemeses(run: Run, ports: FaultDeps): readonly RunningNemesis[] {
-  const { options, cluster, steps } = run;
-  const { timeLimitMs } = options;
-  const knownLeader = () => steps.leader();
-  const all = options.nemeses.map((spec, index) => {
-    const random = run.random.fork(`nemesis ${index}`);
-    const environment = {
-      random,
-      nodes: cluster.nodes,
-      hosts: cluster.hosts,
-      userNemeses: ports.userNemeses,
-      knownLeader,
-    };
-    const nemesis = createNemesis(spec, environment, timeLimitMs);
-    const hasOptions = Object.keys(spec.options).length > 0;
-    return { name: `${nemesis.name}-${index + 1}`, spec, hasOptions, random, nemesis, schedule: nemesis.schedule };
-  });
-
-  const config = { system: cluster.system, nodeCount: options.nodes.length };
-  const paced = all.filter(({ spec }) => isPaced(spec, config, timeLimitMs));
-  const inRounds = all.filter((entry) => !isDense(entry.schedule) && !paced.includes(entry));
-  const schedules = inRounds.map(({ schedule }) => schedule);
-  const startNs = cluster.clock.nowNs();
-  const endNs = startNs + timeLimitMs * 1e6;
-  const testsFailover = run.failoverTest !== undefined;
-  const windows = faultWindows(schedules, startNs, endNs, testsFailover);
-  // The first fault tests failover. It belongs to the first nemesis that has repeated faults.
-  const first = all.find(({ schedule }) => 'everyMs' in schedule && !isDense(schedule) && !schedule.fromMs);
-  const isPacedFirst = first !== undefined && paced.includes(first);
-  const running = inRounds.map(({ name, nemesis, random }, index) => {
-    const injectsFirstFault = windows[index]!.injectsFirstFault && !isPacedFirst;
-    const timing = { ...windows[index]!, injectsFirstFault, random: random.fork('gaps') };
-    return scheduleNemesis(name, nemesis, ports, timing);
-  });
-  if (paced.length > 0) {
-    const maxElectionTimeoutMs = options.system.timing?.electionTimeoutMs[1];
-    running.push(
-      new PacedScheduler(paced, ports, {
-        random: run.random.fork('pace'),
-        endNs,
-        maxElectionTimeoutMs,
-        injectsFirstFault: isPacedFirst,
-      }),
-    );
-  }
-
-  const dense = all.flatMap(({ name, nemesis, schedule }) => (isDense(schedule) ? [{ name, nemesis, schedule }] : []));
-  if (dense.length === 0) {
-    return running;
-  }
-  const random = run.random.fork('dense');
-  // If the system does not state its timeouts, different runs try different ones.
-  const electionTimeoutMs = options.system.timing?.electionTimeoutMs[0] ?? random.pick([150, 300, 600]);
-  return [...running, new DenseScheduler(dense, ports, { random, steps, electionTimeoutMs, timeLimitMs })];
+function scheduleNemeses({ options, cluster, steps, random }: Run, ports: FaultDeps): RunningNemesis {
+  const facts = runFactsOf(options);
+  const { nodes, hosts } = cluster;
+  const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => steps.leader() };
+  const nemeses = options.nemeses.map((spec, index) =>
+    createNemesis(spec, { ...context, random: random.fork(`nemesis ${index}`) }, facts),
+  );
+  const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
+  return new Schedulers(nemeses, ports, { ...facts, random, steps, electionTimeoutMs });
 }
 
 /**

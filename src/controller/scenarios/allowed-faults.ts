@@ -3,7 +3,7 @@
 
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
-import { scheduleOptions } from '../../nemesis/schedule.ts';
+import { leavesTimingOpen } from '../../nemesis/schedule.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { upgradeImageOf } from '../../system/image.ts';
@@ -69,9 +69,7 @@ export function fitsCluster(config: SystemConfig, spec: NemesisSpec): boolean {
 
 /** Whether a nemesis leaves it to scenarios when its faults occur, and for how long. */
 export function isSchedulable({ name, options }: NemesisSpec): boolean {
-  const canBeDrawn = nemesisKinds.some((kind) => kind.name === name && kind.randomOptions !== undefined);
-  // `diverge` is a sequence of faults, with a pace of its own.
-  return canBeDrawn && options['shape'] !== 'diverge' && !Object.keys(scheduleOptions).some((key) => key in options);
+  return nemesisKinds.some((kind) => kind.name === name && leavesTimingOpen(kind, Object.keys(options)));
 }
 
 /**

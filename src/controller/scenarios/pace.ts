@@ -1,21 +1,20 @@
-// Decides which nemeses follow the cluster's pace and play hard cases (nemesis/paced/). Scenarios
-// ask for that as users do: by giving a nemesis no schedule.
+// Scenarios ask for the cluster's pace and its hard cases (nemesis/paced/) as users do: by giving a
+// nemesis no schedule.
 
 import { faultVerbs } from '../../nemesis/paced/hard-case.ts';
-import type { NemesisSpec } from '../../nemesis/spec.ts';
-import { allowedFaults, allows, isSchedulable } from './allowed-faults.ts';
+import { minPacedMs } from '../../nemesis/schedule.ts';
+import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import { allowedFaults, allows } from './allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type SystemConfig, type Turn } from './scenario.ts';
 
-/** A shorter run may have no time to wait for a reaction. Each nemesis gets one timed fault. */
-const minPacedMs = 10_000;
+/** In these hard cases, a node returns with a log that is longer, compacted away, or shorter. */
+export const divergedLogCases = nemesisSpec('partition', {
+  case: 'outdated-candidate+interrupted-catch-up+rival-logs',
+});
 
 /** Only a replicated system reacts to a fault. Others just wait for its end. */
 export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
   return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
-}
-
-export function isPaced(spec: NemesisSpec, config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs: number) {
-  return setsPace(config, timeLimitMs) && isSchedulable(spec) && !('call' in spec.options);
 }
 
 export function allowsHardCases(context: ScenarioContext): boolean {

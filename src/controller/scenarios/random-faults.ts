@@ -4,6 +4,7 @@ import type { Random } from '../../base/random.ts';
 import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { allowedFaults, withNemesisOptions } from './allowed-faults.ts';
+import { divergedLogCases, setsPace } from './pace.ts';
 import { machineCountOf, type Plan, type Turn } from './scenario.ts';
 
 export function mixed(turn: Turn): Plan {
@@ -27,10 +28,9 @@ export function calm(turn: Turn): Plan {
   return { nemeses, timeLimitMs, rate: turn.random.pick([10, 30]) };
 }
 
-export function divergedLogs({ given: { timeLimitMs = 30_000 } }: Turn): Plan {
-  const forMs = Math.min(4000, timeLimitMs / 2);
-  const diverge = nemesisSpec('partition', { shape: 'diverge', every: (1.5 * forMs) / 1000, for: forMs / 1000 });
-  return { nemeses: [diverge], timeLimitMs, concurrency: { perNode: 8 } };
+export function divergedLogs(turn: Turn): Plan | null {
+  const { timeLimitMs = 30_000 } = turn.given;
+  return setsPace(turn, timeLimitMs) ? { nemeses: [divergedLogCases], timeLimitMs, concurrency: { perNode: 8 } } : null;
 }
 
 /**

@@ -20,7 +20,7 @@ import {
   portableFaults,
   withNemesisOptions,
 } from './allowed-faults.ts';
-import { setsPace } from './pace.ts';
+import { divergedLogCases, setsPace } from './pace.ts';
 import { hasSpareReplica, machineCountOf, type Plan, type Turn } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
@@ -57,11 +57,10 @@ export function pauses(turn: Turn): Plan | null {
   // patient, so that they see what it makes of them. If the leader is unknown, each node is cut off
   // in turn. Otherwise there is time for four rounds, and for the last one to miss its failover.
   const isolateEach = nemesisSpec('partition', { shape: 'isolate-one', every: 7.5, for: 6 });
-  const diverge = nemesisSpec('partition', { shape: 'diverge', every: 5, for: 4 });
   const consensus =
     status === undefined
       ? { durationMs: turn.nodeCount * 10_000, nemeses: [isolateEach] }
-      : { durationMs: 45_000 + failoverMs, nemeses: [diverge] };
+      : { durationMs: 45_000 + failoverMs, nemeses: [divergedLogCases] };
 
   const faults = inPhases(turn, { durationMs: 60_000, nemeses: [pause] }, consensus);
   return faults && { ...faults, concurrency: { count: 24 }, opTimeoutMs: [2000, 15_000] };

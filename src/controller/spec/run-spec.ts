@@ -3,6 +3,7 @@ import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
 import { features } from '../../cluster/features.ts';
+import type { RunFacts } from '../../nemesis/schedule.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import { type SystemKind, systemKinds } from '../../system/kind.ts';
 import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
@@ -105,6 +106,10 @@ export interface WorkloadSpec {
 /** All nodes in a run: those that serve clients, and their dependencies. */
 export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>): readonly string[] {
   return [...nodes, ...system.dependencies];
+}
+
+export function runFactsOf({ timeLimitMs, nodes, system }: RunSpec): RunFacts {
+  return { timeLimitMs, hasSpareReplica: system.kind === 'replicated' && nodes.length > 2 };
 }
 
 /** Such as `5 nodes in Docker`. */

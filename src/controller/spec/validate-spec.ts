@@ -5,8 +5,9 @@ import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
-import type { NemesisKind } from '../../nemesis/nemesis.ts';
+import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
+import { periodOf } from '../../nemesis/schedule.ts';
 import { createNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { suggestBackend } from '../../system/backends.ts';
@@ -17,7 +18,7 @@ import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../..
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
-import { machinesOf, type RunSpec } from './run-spec.ts';
+import { machinesOf, type RunSpec, runFactsOf } from './run-spec.ts';
 import { damagesFiles, validateDataFault } from './validate-data-faults.ts';
 
 /**
@@ -64,13 +65,13 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
 
-  for (const nemesis of spec.nemeses) {
-    // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults
-    // have fixed targets and times.
-    if (spec.script === null) {
-      createNemesis(nemesis, context, spec.timeLimitMs);
-    }
+  // Creating a nemesis validates its options. The faults of a script have fixed targets and times.
+  if (spec.script === null) {
+    const schedules = spec.nemeses.map((nemesis) => createNemesis(nemesis, context, runFactsOf(spec)).schedule);
+    validatePace(schedules, spec, system);
+  }
 
+  for (const nemesis of spec.nemeses) {
     requireSimulator(nemesis, spec, system);
     requireLoneRollback(nemesis, spec);
     requireOptionalTargets(nemesis, spec);
@@ -78,9 +79,6 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     // Some nemeses need something of the system.
     const kind = getNemesisKind(nemesis.name, userNemeses);
     const { name } = kind;
-    if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined) {
-      throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
-    }
     if (name === httpErrors.name) {
       requireStubs(system, label, nemesis.options['nodes']);
     }
@@ -99,6 +97,24 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     if (name === 'action' && 'name' in nemesis.options) {
       parseChoice(nemesis.options['name'], [...nodeActionsOf(system).keys()], 'action');
     }
+  }
+}
+
+function validatePace(schedules: readonly Schedule[], spec: RunSpec, system: SystemDefinition): void {
+  const paced = schedules.filter((schedule) => schedule.kind === 'paced');
+  if (system.status === undefined && paced.some(({ playsOnlyCases }) => playsOnlyCases)) {
+    throw usageError(
+      `${systemFlag(spec)} has no \`status\`, by which case= finds the leader`,
+      'Add it, or omit case=.',
+    );
+  }
+
+  const periods = paced.map((schedule) => periodOf(schedule, spec.timeLimitMs));
+  if (periods.some((a) => periods.some((b) => a[0] < b[1] && b[0] < a[1] && a.join() !== b.join()))) {
+    throw usageError(
+      "--nemesis: nemeses at the cluster's pace take turns, so their periods must be equal or must not overlap",
+      'Change from= and until= beside case=, or give the other nemeses an interval with every=.',
+    );
   }
 }
 

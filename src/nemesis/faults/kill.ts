@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { NemesisKind } from '../nemesis.ts';
-import { parseChoice } from '../options.ts';
+import { caseOption, parseChoice } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createNodeStopper, createOutage, signals } from './outage.ts';
 
@@ -18,7 +18,9 @@ export const kill: NemesisKind = {
     ...targetOption,
     signal: `one of ${signals.join(', ')} (kill); term shuts nodes down gracefully`,
     data: `one of ${dataChoices.join(', ')} (keep); erase needs optional dependencies in nodes=`,
+    ...caseOption,
   },
+  stopsNodes: true,
   create: (options, context) => {
     const choose = nodeTargetChooser(options, 'kill', context);
     const signal = parseChoice(options.get('signal') ?? 'kill', signals, 'signal');

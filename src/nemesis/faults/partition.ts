@@ -8,7 +8,7 @@ import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
 import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
 import { counted } from '../nemesis.ts';
-import { allowedChoices, parseChoice, randomChoiceOption } from '../options.ts';
+import { allowedChoices, caseOption, parseChoice, randomChoiceOption } from '../options.ts';
 import {
   isNodeList,
   leavesQuorum,
@@ -17,7 +17,6 @@ import {
   TargetSelector,
   unknownNodesError,
 } from '../targets.ts';
-import { divergeLogs, oldLogs } from './diverge.ts';
 import {
   connectivity,
   cutLinks,
@@ -34,10 +33,11 @@ export const partition: NemesisKind = {
   name: 'partition',
   summary: 'drops all packets on some links between nodes, in one or both directions',
   options: {
-    shape: `one of ${shapes.join(', ')} (default: all, in random order); or diverge, which cuts off the leader and then its successor in its place, leaving a bare majority with diverged logs`,
-    log: `with shape=diverge, the old leader's log when it rejoins: one of ${oldLogs.join(', ')} (default: each in turn)`,
+    shape: `one of ${shapes.join(', ')} (default: all, in random order)`,
     nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
+    ...caseOption,
   },
+  stopsNodes: true,
   create: (options, context) => {
     const namedSide = parseSide(options, context);
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context);
@@ -57,22 +57,6 @@ export const partition: NemesisKind = {
       selector.recordHits(connectivity(cluster.nodes, cutLinks(shape, chosen.groups)).isolated);
       return { shape, ...chosen };
     };
-  },
-  createSequence: (options, { nodes, random }) => {
-    const isDiverge = options.get('shape') === 'diverge';
-    if (isDiverge && nodes.length > 2) {
-      return divergeLogs(allowedChoices(options, 'log', oldLogs), random);
-    }
-    if (!isDiverge && !options.has('log')) {
-      return undefined;
-    }
-    throw new UsageError(
-      'bad-nemesis',
-      'nemesis partition: log= requires shape=diverge, which requires at least 3 nodes',
-      {
-        remedy: 'For example --nemesis partition:shape=diverge:log=longer --nodes 3.',
-      },
-    );
   },
   features: () => ['packet-filter'],
   needsMultipleNodes: true,
@@ -106,8 +90,7 @@ function parseSide(options: NemesisOptions, context: NemesisContext) {
 
 function parseShapes(options: NemesisOptions, context: NemesisContext): readonly PartitionShape[] {
   const nodeCount = context.nodes.length;
-  // `diverge` is no shape of its own, but a sequence of faults, which `createSequence` provides.
-  const chosen = options.get('shape') === 'diverge' ? shapes : allowedChoices(options, 'shape', shapes);
+  const chosen = allowedChoices(options, 'shape', shapes);
   const feasible = feasibleShapes(nodeCount, context.hosts?.length ?? 1, chosen);
   if (feasible.length > 0) {
     return feasible;

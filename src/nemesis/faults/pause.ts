@@ -2,7 +2,7 @@ import { UsageError } from '../../base/errors.ts';
 import type { Cluster, NodeObservation, PauseMethod } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
-import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
+import { allowedChoices, caseOption, parseChoice, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { isProbed } from './outage.ts';
 
@@ -19,7 +19,9 @@ export const pause: NemesisKind = {
   options: {
     ...targetOption,
     method: `one of ${methods.join(', ')} (default: alternating): the cgroup freezer, or SIGSTOP`,
+    ...caseOption,
   },
+  stopsNodes: true,
   create: (options, context) => {
     const targets = new NodeTargets(options, 'pause', context);
     const cycle = new ShuffledCycle(allowedChoices(options, 'method', methods), context.random);

@@ -19,6 +19,7 @@ export const power: NemesisKind = {
     call: "cut power just before the node's n-th write, sync, rename or unlink; n increases by 1 with each fault; tear (simulations only): just before it syncs a write of several sectors",
     files: "data (the default) spares the image's own files in Docker; all does not",
   },
+  stopsNodes: true,
   create: (options, context) => {
     const choose = nodeTargetChooser(options, 'power', context);
     const call = parseCall(options.get('call'));

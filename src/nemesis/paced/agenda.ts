@@ -3,21 +3,15 @@
 
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
-import type { Nemesis } from '../nemesis.ts';
 import { ShuffledCycle } from '../options.ts';
+import type { ScheduledNemesis } from '../ports.ts';
 import { electionCases } from './election-cases.ts';
 import type { HardCase } from './hard-case.ts';
 import { logCases } from './log-cases.ts';
 
 export const hardCases: readonly HardCase[] = [...electionCases, ...logCases];
 
-export interface PacedNemesis {
-  /** Unique within the run. */
-  readonly name: string;
-  readonly nemesis: Nemesis;
-  /** Options such as `target=one` are binding, and hard cases would not keep to them. */
-  readonly hasOptions: boolean;
-}
+export type PacedNemesis = ScheduledNemesis<'paced'>;
 
 /** Enough for every shape of partition, and for every target. */
 const plainFaultsPerPass = 6;
@@ -30,7 +24,6 @@ export class Agenda {
   readonly #nemeses: readonly PacedNemesis[];
   readonly #random: Random;
   readonly #turns: ShuffledCycle<PacedNemesis>;
-  readonly #rounds = new Map<PacedNemesis, number>();
   /** The rest of each nemesis's pass. Null stands for a plain fault. */
   readonly #passes = new Map<PacedNemesis, (HardCase | null)[]>();
 
@@ -41,9 +34,9 @@ export class Agenda {
     this.#turns = new ShuffledCycle(turns, random);
   }
 
-  /** The nemeses that have had no turn yet, in the order in which they were given. */
+  /** Returns the nemeses that are still owed a fault, in the order in which they were given. */
   get waiting(): readonly PacedNemesis[] {
-    return this.#nemeses.filter((paced) => !this.#rounds.has(paced));
+    return this.#nemeses.filter(({ roundCount, schedule }) => roundCount === 0 && !schedule.playsOnlyCases);
   }
 
   nextNemesis(): PacedNemesis {
@@ -52,9 +45,7 @@ export class Agenda {
 
   /** Counts a turn, and returns its one-based number. */
   beginRound(paced: PacedNemesis): number {
-    const round = (this.#rounds.get(paced) ?? 0) + 1;
-    this.#rounds.set(paced, round);
-    return round;
+    return ++paced.roundCount;
   }
 
   /** Returns null if a plain fault is next. `status` shows which fields the system reports. */
@@ -62,8 +53,11 @@ export class Agenda {
     const pass = this.#passes.get(paced) ?? [];
     this.#passes.set(paced, pass);
     if (pass.length === 0) {
-      const playable = casesOf(paced).filter(({ needs }) => needs === undefined || status[needs] !== undefined);
-      pass.push(...this.#random.shuffle(playable), ...Array.from({ length: plainFaultsPerPass }, () => null));
+      // A case that was asked for by name is never left out, so the results say if it is missed.
+      const { playsOnlyCases } = paced.schedule;
+      const playable = casesOf(paced).filter(({ needs }) => playsOnlyCases || !needs || status[needs] !== undefined);
+      const plainFaults = Array.from({ length: playsOnlyCases ? 0 : plainFaultsPerPass }, () => null);
+      pass.push(...this.#random.shuffle(playable), ...plainFaults);
     }
     return pass.shift() ?? null;
   }
@@ -73,6 +67,6 @@ function turnCountOf(paced: PacedNemesis): number {
   return paced.nemesis.name === 'action' ? actionTurns : 1 + Math.floor(casesOf(paced).length / casesPerTurn);
 }
 
-function casesOf({ nemesis, hasOptions }: PacedNemesis): readonly HardCase[] {
-  return hasOptions ? [] : hardCases.filter(({ nemeses }) => nemeses.some((name) => name === nemesis.name));
+function casesOf({ schedule }: PacedNemesis): readonly HardCase[] {
+  return hardCases.filter(({ name }) => schedule.cases.includes(name));
 }

@@ -2,7 +2,7 @@
 // have caught up. It is a hard case, or a plain fault that lasts until the cluster has reacted.
 //
 // Rounds never overlap, and each heals its faults, also if the run is stopped. Every nemesis gets
-// at least one round, even after the time limit.
+// at least one round, even after the time limit, unless it plays only hard cases.
 
 import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
@@ -37,8 +37,8 @@ const overtimeFaultMs = 1000;
 export interface PaceSettings {
   readonly random: Random;
   readonly endNs: number;
-  /** False if a nemesis with a schedule tests failover, which paced faults must not disturb. */
-  readonly injectsFirstFault: boolean;
+  /** The failover test has measured this, if the system states no election timeout. */
+  readonly measuredFailoverMs: number | undefined;
   /** Undefined if the system does not state it. Its failovers are then measured. */
   readonly maxElectionTimeoutMs: number | undefined;
 }
@@ -51,7 +51,6 @@ export class PacedScheduler implements RunningNemesis {
   readonly #agenda: Agenda;
   readonly #active = new Set<CaseFault>();
   readonly #hits = new Map<string, number>();
-  readonly #injectsFirstFault: boolean;
   #longFaultDueMs: number;
 
   constructor(nemeses: readonly PacedNemesis[], ports: FaultDeps, settings: PaceSettings) {
@@ -60,32 +59,35 @@ export class PacedScheduler implements RunningNemesis {
     this.#wait = new Waits(ports.cluster, settings.endNs);
     this.#watch = new ClusterWatch(ports, this.#wait, settings.maxElectionTimeoutMs);
     this.#agenda = new Agenda(nemeses, settings.random.fork('agenda'));
-    this.#injectsFirstFault = settings.injectsFirstFault;
+    if (settings.measuredFailoverMs !== undefined) {
+      this.#watch.recordFailover(settings.measuredFailoverMs);
+    }
 
     // A short run ends with its long fault, unless that would take more than a third of it.
     const { limitMs } = this.#watch;
     const lastChanceMs = Math.max(2 * limitMs, this.#wait.remainingMs() - limitMs);
     this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * limitMs, lastChanceMs);
+    // The failover test of a paced nemesis was a long fault.
+    if (nemeses.some(({ roundCount }) => roundCount > 0)) {
+      this.#planNextLongFault();
+    }
   }
 
   async run(): Promise<void> {
-    const { failoverTest } = this.#ports;
-    if (failoverTest !== undefined && !this.#injectsFirstFault) {
-      await this.#wait.poll(this.#wait.remainingMs(), async () => failoverTest.isDone || null);
-    }
-    if (failoverTest !== undefined || !this.#watch.showsElections) {
-      await this.#testFailover();
-    }
-
     for (;;) {
       const leader = await this.#awaitCalm();
       const paced = this.#nextNemesis();
       if (paced === undefined) {
         return;
       }
-      const hasTime = this.#hasSpareTimeFor(neededElections.hardCase) && !this.#isLongFaultDue();
+      const { playsOnlyCases } = paced.schedule;
+      const hasTime = this.#hasSpareTimeFor(neededElections.hardCase) && (playsOnlyCases || !this.#isLongFaultDue());
       const hardCase = leader !== null && hasTime ? this.#agenda.nextCase(paced, leader) : null;
-      await (leader !== null && hardCase !== null ? this.#playCase(paced, hardCase, leader) : this.#playFault(paced));
+      if (leader !== null && hardCase !== null) {
+        await this.#playCase(paced, hardCase, leader);
+      } else if (!playsOnlyCases) {
+        await this.#playFault(paced);
+      }
     }
   }
 
@@ -134,27 +136,6 @@ export class PacedScheduler implements RunningNemesis {
     return watch.forLeader(watch.nodes, 0);
   }
 
-  /** The first fault of an unknown system is long. It shows if and how fast it fails over. */
-  async #testFailover(): Promise<void> {
-    const { cluster, failoverTest } = this.#ports;
-    await this.#awaitCalm();
-    const [paced] = this.#agenda.waiting;
-    if (paced === undefined || this.#wait.isStopped) {
-      return;
-    }
-
-    const { fault, leader } = await this.#injectPlain(paced, true);
-    const sinceNs = cluster.clock.nowNs();
-    await this.#holdLong(this.#awaitReaction(paced, fault, leader, failoverTest?.timeoutMs));
-    if (failoverTest !== undefined && fault.leavesQuorum) {
-      await this.#wait.forService(failoverTest, fault.hit, sinceNs);
-    }
-    await this.#healAll();
-    if (failoverTest !== undefined) {
-      failoverTest.isDone = true;
-    }
-  }
-
   async #playFault(paced: PacedNemesis): Promise<void> {
     // An action may come without a fault, and is over once it has been injected.
     if (paced.nemesis.name === 'action') {
@@ -171,7 +152,8 @@ export class PacedScheduler implements RunningNemesis {
     // Once each nemesis has had a turn alone, half of the faults are joined by one of another.
     if (this.#agenda.waiting.length === 0 && this.#random.fraction() < 0.5) {
       const other = this.#agenda.nextNemesis();
-      if (other !== paced && other.nemesis.impact !== 'planned-change' && this.#hasTimeFor(neededElections.fault)) {
+      const canJoin = other.nemesis.impact !== 'planned-change' && !other.schedule.playsOnlyCases;
+      if (other !== paced && canJoin && this.#hasTimeFor(neededElections.fault)) {
         await this.#injectPlain(other, false);
         await this.#watch.sleep(1 + this.#random.fraction());
       }
@@ -195,7 +177,6 @@ export class PacedScheduler implements RunningNemesis {
     { nemesis }: PacedNemesis,
     { hit, leavesQuorum }: Fault,
     leader: string | null | undefined,
-    failoverTimeoutMs?: number,
   ): Promise<void> {
     const watch = this.#watch;
     const sinceMs = this.#nowMs();
@@ -203,7 +184,7 @@ export class PacedScheduler implements RunningNemesis {
     const disables = nemesis.name in faultVerbs;
     const forcesFailover = disables && leavesQuorum && hit.some((node) => node === leader);
     if (forcesFailover && this.#hasTimeFor(1)) {
-      const successor = await watch.forLeader(watch.except(...hit), failoverTimeoutMs);
+      const successor = await watch.forLeader(watch.except(...hit));
       if (successor !== null) {
         watch.recordFailover(this.#nowMs() - sinceMs);
       }
@@ -223,6 +204,11 @@ export class PacedScheduler implements RunningNemesis {
     const endMs = this.#nowMs() + watch.limitMs;
     await reaction;
     await watch.sleep((endMs - this.#nowMs()) / watch.electionMs);
+    this.#planNextLongFault();
+  }
+
+  #planNextLongFault(): void {
+    const watch = this.#watch;
     // If no election shows that the cluster has noticed a fault, about every other one is long.
     this.#longFaultDueMs = this.#nowMs() + (watch.showsElections ? longFaultGap : 0.5) * watch.limitMs;
   }
@@ -239,9 +225,10 @@ export class PacedScheduler implements RunningNemesis {
       return this.#inject(paced, name, { target, fault: paced.nemesis.createFault(target, cluster) }, leader);
     });
 
-    const { name } = hardCase;
+    const { name, needs } = hardCase;
     beginEvent(record, 'hard-case', { name });
-    const played = await hardCase.play(context);
+    const isPlayable = needs === undefined || initial[needs] !== undefined;
+    const played = isPlayable ? await hardCase.play(context) : missed(`the status has no ${needs}`);
     const result = this.#hasTimeFor(0) ? played : missed('the run ended first');
     context.load.restrict(null);
     context.load.holdBack(null);

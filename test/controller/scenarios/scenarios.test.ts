@@ -73,7 +73,7 @@ describe('--nemesis in a swarm', () => {
     expect(new Set(targets)).toEqual(new Set(['one']));
   });
 
-  it.each([[], ['kill:every=3', 'pause'], ['kill:times=2'], ['partition:shape=diverge']])(
+  it.each([[], ['kill:every=3', 'pause'], ['kill:times=2'], ['partition:case=rival-logs']])(
     'runs %s as it is',
     (...nemeses) => {
       const spec = drawnSpecOf({ backend: 'sim', nemeses }, 1);

@@ -54,7 +54,7 @@ it('follows the pauses and partitions of a replicated system with faults that ai
   const [, , pauses, , partitions] = series({}, led).map(nemesesIn);
   expect(pauses).toEqual([
     'pause:target=leader:every=8:for=6:until=60',
-    'partition:shape=diverge:every=5:for=4:from=60',
+    'partition:case=outdated-candidate+interrupted-catch-up+rival-logs:from=60',
   ]);
   expect(partitions).toEqual([
     'partition:every=9:for=6:until=60',
@@ -62,7 +62,7 @@ it('follows the pauses and partitions of a replicated system with faults that ai
     'transfer:every=1:for=0.5:from=60',
   ]);
   const onlyPartitions = series({}, { ...led, survives: ['partition'] }).map(nemesesIn);
-  expect(onlyPartitions[2]).toEqual(['partition:shape=diverge:every=5:for=4:from=0']);
+  expect(onlyPartitions[2]).toEqual(['partition:case=outdated-candidate+interrupted-catch-up+rival-logs:from=0']);
   expect(onlyPartitions[4]).toHaveLength(2);
   expect(series({ timeLimitMs: 240_000 }, led).map(nemesesIn)[2]?.[1]).toMatch(/from=120$/);
   for (const overrides of [{ timeLimitMs: 60_000 }, { nodeCount: 2 }]) {

@@ -39,6 +39,16 @@ it.each([
   expect(stats.byFunction['read-end']?.ok).toBeGreaterThan(20);
 });
 
+it('plays only the cases that case= names, again and again, between from= and until=', async () => {
+  const nemesis = 'partition:case=rival-logs+deposed-leader:from=2:until=14';
+  const { hardCases: played = [], reached, faults } = await run(nemesis, { nodeCount: 3, timeLimitMs: 16_000 });
+  expect(reached).toEqual(new Set(['rival-logs', 'deposed-leader']));
+  expect(played.length).toBeGreaterThan(2);
+  expect(played.flatMap((hardCase) => hardCase.faults)).toHaveLength(faults.length);
+  expect(faults[0]!.startTime).toBeGreaterThan(2e9);
+  expect(faults.at(-1)!.stopTime).toBeLessThan(14.2e9);
+});
+
 it('reports if a case is not reached', async () => {
   const results = await run('kill', { nodeCount: 3, systemOptions: { 'snapshot-every': 'never' } });
   expect(results.hardCases).toContainEqual(expect.objectContaining({ name: 'interrupted-catch-up', reached: false }));

@@ -6,7 +6,7 @@ import { commandOf, defaultSeeds, findingDefault, optionArgs } from './cases.mjs
 const hashicorpSearch = `**hashicorp/raft 1.7.3**, 11 minutes of targeted runs, no valid control:
 
 - [#696](https://github.com/hashicorp/raft/issues/696), a stuck leadership transfer: found by a user-defined nemesis that cuts off a follower, transfers to it three times, deposes the leader and re-elects it. Random transfers and partitions missed it.
-- [#697](https://github.com/hashicorp/raft/issues/697), endless snapshots: only its symptom. With \`TrailingLogs\` 0 and constant snapshots, \`partition:shape=diverge:log=longer\` livelocks, but because the follower's previous entry is compacted, not conflicting. #697 needs a snapshot that ends inside the stale entries.
+- [#697](https://github.com/hashicorp/raft/issues/697), endless snapshots: only its symptom. With \`TrailingLogs\` 0 and constant snapshots, the former \`partition:shape=diverge:log=longer\` (now \`case=outdated-candidate\`) livelocks, but because the follower's previous entry is compacted, not conflicting. #697 needs a snapshot that ends inside the stale entries.
 - [#695](https://github.com/hashicorp/raft/issues/695), a heartbeat's race with the leader's loop: not found in 127 pauses and partitions of leaders, with timeouts of 150 ms. It probably needs pauses of single threads.`;
 
 /** Its control differs in the load, not in an option of the system, so it is no row. */

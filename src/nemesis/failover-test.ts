@@ -1,0 +1,226 @@
+// The failover test is the first phase of a run's faults. One nemesis injects a fault that leaves a
+// quorum, and all others wait, except those with `at=`. The test has three purposes:
+//
+// - It shows whether clients are served again within the system's `failoverMs`. If the fault were
+//   healed sooner, a slow failover would look the same as one that never happens.
+// - It measures an election for paced and dense faults, if the system states no election timeout.
+// - It gives a run whose faults overlap at least one that the cluster must survive.
+//
+// Its faults are ordinary rounds of that nemesis, so they are replayed and shrunk as all others.
+
+import { present } from '../base/assert.ts';
+import { nowMs } from '../base/ports/clock.ts';
+import { servingNodes } from '../cluster/cluster.ts';
+import { findLeader } from '../cluster/status.ts';
+import { injectAndHeal, leaderTimeoutMs, queryLeader } from './inject.ts';
+import type { Fault } from './nemesis.ts';
+import { fewWrites } from './paced/hard-case.ts';
+import type { FaultDeps, ScheduledNemesis, ServiceMonitor } from './ports.ts';
+import { chooseQuorumPreserving, minGapMs, Rounds } from './rounds.ts';
+import { Waits } from './waits.ts';
+
+/** Some outages begin only when a connection, a lease or a request times out. */
+const longFaultMs = 5000;
+/** A gap in the acknowledged writes of this length shows that the fault has hit the leader. */
+const clearGapMs = 1000;
+
+export interface FailoverPlan {
+  readonly tester: ScheduledNemesis;
+  /** The test stops waiting at this time, so that every nemesis can keep its schedule. */
+  readonly deadlineNs: number;
+  readonly measuresElection: boolean;
+  /** If this is set, the fault lasts until clients are served. */
+  readonly service: ServiceMonitor | undefined;
+}
+
+/** Returns null if the run needs no failover test, or has no time for one. */
+export function planFailoverTest(
+  recurring: readonly ScheduledNemesis[],
+  monitor: ServiceMonitor | undefined,
+  isElectionTimeUnknown: boolean,
+): FailoverPlan | null {
+  const sparse = recurring.filter(({ schedule }) => schedule.kind !== 'dense');
+  const inRounds = sparse.filter(({ schedule }) => schedule.kind !== 'paced');
+  const service = sparse.length > 0 ? monitor : undefined;
+  const measuresElection = isElectionTimeUnknown && recurring.length > inRounds.length;
+
+  const candidates = [
+    ...(measuresElection ? recurring.filter(canForceElection) : []),
+    ...(measuresElection || service !== undefined ? sparse : []),
+    ...(inRounds.length > 1 ? inRounds : []),
+  ];
+  const beginNs = Math.min(...recurring.map((scheduled) => scheduled.beginNs));
+  const tester = candidates.find((scheduled) => scheduled.beginNs === beginNs);
+  if (tester === undefined) {
+    return null;
+  }
+
+  const waiting = recurring.filter((scheduled) => scheduled !== tester || scheduled.schedule.kind === 'dense');
+  const deadlineNs = Math.min(tester.endNs, ...waiting.map((other) => latestStartNs(other, service !== undefined)));
+  const hasTime = waiting.length === 0 || beginNs + minRoundMs(tester) * 1e6 <= deadlineNs;
+  return hasTime ? { tester, deadlineNs, measuresElection, service } : null;
+}
+
+function canForceElection({ nemesis, schedule }: ScheduledNemesis): boolean {
+  const isCapped = schedule.kind === 'dense' && Number.isFinite(schedule.maxForMs);
+  return nemesis.stopsNodes && !isCapped;
+}
+
+function minRoundMs({ schedule }: ScheduledNemesis): number {
+  return (schedule.kind === 'timed' ? minGapMs(schedule) : 0) + ('forMs' in schedule ? schedule.forMs : 0);
+}
+
+/**
+ * Returns the time until which a nemesis can wait for the test. To check `failoverMs`, its one
+ * fault may be put off beyond the time limit, but never beyond its `until=`.
+ */
+function latestStartNs({ schedule, beginNs, endNs }: ScheduledNemesis, checksService: boolean): number {
+  const mayOverrun = checksService && schedule.kind !== 'once' && schedule.untilMs === undefined;
+  if (mayOverrun && schedule.kind !== 'dense') {
+    return endNs;
+  }
+  return 'forMs' in schedule ? endNs - schedule.forMs * 1e6 : (beginNs + endNs) / 2;
+}
+
+export class FailoverTest {
+  readonly #plan: FailoverPlan;
+  readonly #ports: FaultDeps;
+  readonly #wait: Waits;
+  /** A timed or triggered nemesis keeps its own start and duration. This is null for the others. */
+  readonly #rounds: Rounds | null;
+
+  constructor(plan: FailoverPlan, ports: FaultDeps) {
+    const { schedule } = plan.tester;
+    this.#plan = plan;
+    this.#ports = ports;
+    this.#wait = new Waits(ports.cluster, plan.deadlineNs);
+    this.#rounds = 'forMs' in schedule ? new Rounds({ ...plan.tester, schedule }, ports) : null;
+  }
+
+  /** Resolves to the duration of the failover in milliseconds, if it was measured. */
+  async run(): Promise<number | undefined> {
+    const { cluster } = this.#ports;
+    const { tester, measuresElection } = this.#plan;
+    await this.#wait.until(tester.beginNs);
+    if (measuresElection && cluster.system.status === undefined) {
+      return this.#searchLeader();
+    }
+    return (await this.#runRound())?.failoverMs;
+  }
+
+  stop(): void {
+    this.#wait.stop();
+    this.#rounds?.stop();
+  }
+
+  /** Hits one node after another until writes stop. The longest gap is that of the leader. */
+  async #searchLeader(): Promise<number | undefined> {
+    const { schedule } = this.#plan.tester;
+    const mayRepeat = schedule.kind === 'paced' || (schedule.kind === 'dense' && schedule.times === undefined);
+    let longestMs = 0;
+    for (const node of servingNodes(this.#ports.cluster)) {
+      const round = await this.#runRound(node);
+      if (round?.failoverMs === undefined || round.failoverMs >= clearGapMs) {
+        return round?.failoverMs;
+      }
+      // Crashes in quick succession could erase every copy of a system that lives in memory.
+      const { effects, hit } = round.fault;
+      if (!mayRepeat || !hit.includes(node) || effects.some(({ kind }) => kind === 'down')) {
+        return undefined;
+      }
+      longestMs = Math.max(longestMs, round.failoverMs);
+    }
+    return longestMs;
+  }
+
+  /** Injects and heals a fault, which aims at `suspect` if no leader is known. */
+  async #runRound(suspect?: string) {
+    const { cluster } = this.#ports;
+    const { tester, measuresElection } = this.#plan;
+    const { name, nemesis } = tester;
+    const start = await (this.#rounds?.awaitStart(true) ?? this.#awaitWrites());
+    if (start === null) {
+      return null;
+    }
+
+    const aim = start.node ?? (measuresElection ? await findLeader(cluster, leaderTimeoutMs) : null) ?? suspect;
+    const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.roundCount + 1);
+    const { leader } = await queryLeader(this.#ports);
+    const isMeasured = measuresElection && mayForceElection(fault, leader);
+    if (tester.schedule.kind === 'dense' && !isMeasured && this.#plan.service === undefined) {
+      return null;
+    }
+
+    tester.roundCount++;
+    const named = { name: `${name}-${tester.roundCount}`, nemesis: nemesis.name, target, fault, leader };
+    const beforeMs = nowMs(cluster.clock);
+    let failoverMs: number | undefined;
+    await injectAndHeal(this.#ports, named, async () => {
+      // A real fault is in effect while its injection is still gathering evidence.
+      const sinceMs = cluster.backend === 'sim' ? nowMs(cluster.clock) : beforeMs;
+      const measurement = isMeasured ? this.#measure(fault, sinceMs) : undefined;
+      [failoverMs] = await Promise.all([measurement, this.#hold(fault, leader ?? null)]);
+    });
+    return { fault, failoverMs };
+  }
+
+  /** Lets the cluster serve a little first. Resolves to null if no time is left for a fault. */
+  async #awaitWrites(): ReturnType<Rounds['awaitStart']> {
+    const wait = this.#wait;
+    const writes = present(this.#ports.writes, 'the failover test requires a write monitor');
+    await wait.forWrites(writes, Math.min(longFaultMs, wait.remainingMs() / 4));
+    return wait.isStopped || wait.remainingMs() <= 0 ? null : {};
+  }
+
+  async #hold(fault: Fault, leader: string | null): Promise<void> {
+    const { tester, service, deadlineNs } = this.#plan;
+    const sinceNs = this.#ports.cluster.clock.nowNs();
+    await this.#rounds?.awaitEnd(fault, leader);
+    if (tester.schedule.kind === 'paced' && tester.roundCount === 1) {
+      await this.#wait.until(Math.min(deadlineNs, sinceNs + longFaultMs * 1e6));
+    }
+    if (service !== undefined && fault.leavesQuorum) {
+      await this.#wait.forService(service, fault.hit, sinceNs);
+    }
+  }
+
+  /** Resolves to the duration of the failover, or to undefined on timeout. */
+  async #measure({ hit }: Fault, sinceMs: number): Promise<number | undefined> {
+    const { cluster } = this.#ports;
+    const { schedule } = this.#plan.tester;
+    const timeoutMs = this.#plan.service?.timeoutMs ?? ('forMs' in schedule ? schedule.forMs : longFaultMs);
+    const timeToSuccessor = async (): Promise<number | null> => {
+      const leader = await findLeader(cluster, leaderTimeoutMs);
+      return leader === null || hit.includes(leader) ? null : nowMs(cluster.clock) - sinceMs;
+    };
+    const attempt = cluster.system.status === undefined ? this.#watchWriteGaps() : timeToSuccessor;
+    return (await this.#wait.poll(timeoutMs, attempt)) ?? undefined;
+  }
+
+  /** Returns a poll that yields the longest gap between writes, once a few polls have seen some. */
+  #watchWriteGaps(): () => Promise<number | null> {
+    const { clock } = this.#ports.cluster;
+    const writes = present(this.#ports.writes, 'the failover test requires a write monitor');
+    const gapsMs: number[] = [];
+    let last = { count: writes.acknowledgedWrites(), atMs: nowMs(clock) };
+    return async () => {
+      const current = { count: writes.acknowledgedWrites(), atMs: nowMs(clock) };
+      if (current.count > last.count) {
+        gapsMs.push(current.atMs - last.atMs);
+        last = current;
+      }
+      return gapsMs.length < fewWrites ? null : Math.max(...gapsMs);
+    };
+  }
+}
+
+/**
+ * Whether the other nodes may have to time out and elect a successor. `leader` is undefined if the
+ * system does not report one. A leader that shuts down gracefully may hand over at once.
+ */
+function mayForceElection({ effects, hit, leavesQuorum }: Fault, leader: string | null | undefined): boolean {
+  const isAbrupt = effects.some(
+    (effect) => effect.kind === 'cut' || effect.kind === 'paused' || (effect.kind === 'down' && effect.by !== 'term'),
+  );
+  return isAbrupt && leavesQuorum && hit.some((node) => leader === undefined || node === leader);
+}

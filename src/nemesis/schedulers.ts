@@ -1,0 +1,109 @@
+// Runs all nemeses of a run: first the failover test, and then a scheduler for each kind of
+// schedule. A fault with `at=` does not wait for the test.
+
+import type { Range } from '../base/duration.ts';
+import type { Random } from '../base/random.ts';
+import { DenseScheduler } from './dense.ts';
+import { FailoverTest, planFailoverTest } from './failover-test.ts';
+import type { Nemesis, Schedule } from './nemesis.ts';
+import { PacedScheduler } from './paced/scheduler.ts';
+import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
+import { Rounds } from './rounds.ts';
+import { periodOf, type RunFacts } from './schedule.ts';
+import type { StepFeed } from './steps.ts';
+import { Waits } from './waits.ts';
+
+interface SchedulerSettings extends RunFacts {
+  readonly random: Random;
+  readonly steps: StepFeed;
+  /** This is undefined if the system does not state it. The failover test then measures one. */
+  readonly electionTimeoutMs: Range | undefined;
+}
+
+/** The times of all schedules count from the moment at which this is created. */
+export class Schedulers implements RunningNemesis {
+  readonly #nemeses: readonly ScheduledNemesis[];
+  readonly #ports: FaultDeps;
+  readonly #settings: SchedulerSettings;
+  readonly #wait: Waits;
+  readonly #started: Pick<RunningNemesis, 'stop'>[] = [];
+
+  constructor(nemeses: readonly Nemesis[], ports: FaultDeps, settings: SchedulerSettings) {
+    const originNs = ports.cluster.clock.nowNs();
+    this.#nemeses = nemeses.map((nemesis, index) => {
+      const [beginMs, endMs] = periodOf(nemesis.schedule, settings.timeLimitMs);
+      return {
+        name: `${nemesis.name}-${index + 1}`,
+        nemesis,
+        schedule: nemesis.schedule,
+        random: settings.random.fork(`nemesis ${index}`).fork('gaps'),
+        beginNs: originNs + beginMs * 1e6,
+        endNs: originNs + endMs * 1e6,
+        roundCount: 0,
+      };
+    });
+    this.#ports = ports;
+    this.#settings = settings;
+    this.#wait = new Waits(ports.cluster, originNs + settings.timeLimitMs * 1e6);
+  }
+
+  async run(): Promise<void> {
+    await Promise.all([...this.#runRounds('once'), this.#runRecurring()]);
+  }
+
+  stop(): void {
+    for (const started of [this.#wait, ...this.#started]) {
+      started.stop();
+    }
+  }
+
+  async #runRecurring(): Promise<void> {
+    const { hasSpareReplica, electionTimeoutMs } = this.#settings;
+    const recurring = this.#nemeses.filter(({ schedule }) => schedule.kind !== 'once');
+    const plan = planFailoverTest(recurring, this.#ports.service, hasSpareReplica && electionTimeoutMs === undefined);
+    const failoverMs = plan === null ? undefined : await this.#start(new FailoverTest(plan, this.#ports));
+
+    await Promise.all([
+      ...this.#runRounds('timed', 'triggered'),
+      this.#runPaced(failoverMs),
+      this.#runDense(failoverMs),
+    ]);
+  }
+
+  #runRounds(...kinds: readonly ('once' | 'timed' | 'triggered')[]): readonly Promise<unknown>[] {
+    return this.#ofKind(...kinds).map((scheduled) => this.#start(new Rounds(scheduled, this.#ports)));
+  }
+
+  /** The periods of paced nemeses are equal or disjoint. Each period has its own scheduler. */
+  async #runPaced(measuredFailoverMs: number | undefined): Promise<void> {
+    const paced = this.#ofKind('paced').toSorted((a, b) => a.beginNs - b.beginNs);
+    const random = this.#settings.random.fork('pace');
+    const maxElectionTimeoutMs = this.#settings.electionTimeoutMs?.[1];
+    for (const beginNs of new Set(paced.map((scheduled) => scheduled.beginNs))) {
+      await this.#wait.until(beginNs);
+      const group = paced.filter((scheduled) => scheduled.beginNs === beginNs);
+      const settings = { random, endNs: group[0]!.endNs, maxElectionTimeoutMs, measuredFailoverMs };
+      await this.#start(new PacedScheduler(group, this.#ports, settings));
+    }
+  }
+
+  async #runDense(measuredFailoverMs: number | undefined): Promise<void> {
+    const dense = this.#ofKind('dense');
+    if (dense.length > 0) {
+      const { random, steps, electionTimeoutMs } = this.#settings;
+      const timing = { minElectionTimeoutMs: electionTimeoutMs?.[0], measuredFailoverMs };
+      await this.#start(new DenseScheduler(dense, this.#ports, { random: random.fork('dense'), steps, ...timing }));
+    }
+  }
+
+  #ofKind<Kind extends Schedule['kind']>(...kinds: readonly Kind[]): readonly ScheduledNemesis<Kind>[] {
+    return this.#nemeses.filter((scheduled): scheduled is ScheduledNemesis<Kind> =>
+      kinds.some((kind) => kind === scheduled.schedule.kind),
+    );
+  }
+
+  #start<Result>(task: { run(): Promise<Result>; stop(): void }): Promise<Result | undefined> {
+    this.#started.push(task);
+    return this.#wait.isStopped ? Promise.resolve(undefined) : task.run();
+  }
+}

@@ -1,0 +1,131 @@
+import { expect, it } from 'vitest';
+import { createServiceMonitor } from '../../src/controller/monitors/failover-monitor.ts';
+import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
+import { importedTraits } from '../../src/history/operation-traits.ts';
+import type { FaultDeps } from '../../src/nemesis/ports.ts';
+import { raft } from '../../src/node/raft.ts';
+import { specOf } from '../support/spec.ts';
+import { runNemeses } from './run-nemeses.ts';
+
+/**
+ * The start and end of each fault in a run, in seconds. Clients are served again `servedAfterMs`
+ * after the start of the first fault.
+ */
+async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPeriod = '') {
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
+  await cluster.drive(cluster.start());
+  const { clock } = cluster;
+  const beginNs = clock.nowNs();
+  const monitor = createServiceMonitor(clock, 10_000, importedTraits);
+  const faults: { [f: string]: number } = {};
+  const record: FaultDeps['record'] = ({ type, f }) => {
+    if (type === 'invoke') {
+      faults[f] ??= (clock.nowNs() - beginNs) / 1e9;
+    }
+    if (type !== 'info' || f !== 'start-partition') {
+      return;
+    }
+    // One client succeeds regularly. Another always fails, but only uses the node that the fault
+    // hits.
+    const request = (): void => {
+      const isServed = clock.nowNs() - beginNs > servedAfterMs * 1e6;
+      for (const [process, node] of ['n1', 'n2'].entries()) {
+        monitor.observe({ process, type: 'invoke', f: 'write', node });
+        monitor.observe({ process, type: isServed && node === 'n2' ? 'ok' : 'info', f: 'write', node });
+      }
+      if (faults['stop-partition'] === undefined) {
+        clock.setTimer(200, request);
+      }
+    };
+    request();
+  };
+  const nemeses = [
+    `partition:nodes=n1:every=4:for=2${partitionPeriod}`,
+    `kill:nodes=n2:every=4:for=2${killPeriod}`,
+    'pause:nodes=n3:at=2:for=0.1',
+  ];
+  await cluster.drive(runNemeses(nemeses, { cluster, record, service: monitor }, 30_000));
+  return faults;
+}
+
+it.each([
+  ['for its normal duration if clients are served by then', 0, 3],
+  ['until clients are served again', 9000, 9.3],
+  ['until the failover timeout if clients are never served', 60_000, 16],
+])(
+  'the first fault lasts %s, and only one with at= starts before it is healed',
+  async (_, servedAfterMs, endSeconds) => {
+    const faults = await faultTimes(servedAfterMs);
+    expect(faults['start-partition']).toBeCloseTo(1, 0);
+    expect(Math.abs((faults['stop-partition'] ?? 0) - endSeconds)).toBeLessThan(0.6);
+    expect(faults['start-pause']).toBeCloseTo(2);
+    expect(faults['start-kill']).toBeGreaterThan(faults['stop-partition'] ?? 0);
+  },
+);
+
+it.each([
+  ['starts later', ':from=20'],
+  ['waits for a failover', ''],
+])('until= holds although the first nemesis %s', async (_, period) => {
+  expect((await faultTimes(60_000, period, ':until=10'))['stop-kill']).toBeLessThan(10.5);
+});
+
+it('clients count as served only if every kind of operation has succeeded recently', async () => {
+  let nowNs = 1;
+  const monitor = createServiceMonitor(
+    { nowNs: () => nowNs } as Parameters<typeof createServiceMonitor>[0],
+    1000,
+    importedTraits,
+  );
+  const request = (process: number, f: string, type: 'ok' | 'fail' | 'info') => {
+    monitor.observe({ process, type: 'invoke', f, node: 'n2' });
+    monitor.observe({ process, type, f, node: 'n2' });
+  };
+  expect(monitor.isServed(0, [])).toBe(false);
+  request(1, 'read', 'ok');
+  expect(monitor.isServed(0, [])).toBe(true);
+  expect(monitor.isServed(0, ['n2'])).toBe(false);
+  monitor.observe({ process: 2, type: 'invoke', f: 'write', node: 'n2' });
+  expect(monitor.isServed(0, [])).toBe(false);
+  monitor.observe({ process: 2, type: 'ok', f: 'write', node: 'n2' });
+  expect(monitor.isServed(0, [])).toBe(true);
+  nowNs += 3e9;
+  expect(monitor.isServed(0, [])).toBe(false);
+});
+
+/** Returns the dense faults of a Raft that does not state its election timeout. */
+async function denseFaults(electionMs: number, hasStatus: boolean, options = '') {
+  const { observer: _observer, tuning: _tuning, status, ...opaque } = raft;
+  const definition = { ...opaque, kind: 'replicated', ...(hasStatus && status && { status }) } as const;
+  const request = {
+    backend: 'sim',
+    system: { module: '<other>', definition },
+    systemOptions: { heartbeat: `${electionMs / 4}ms`, 'election-timeout': `${electionMs}ms..${2 * electionMs}ms` },
+    nemeses: [`pause:target=one:every=dense${options}`],
+    nodeCount: 3,
+    rate: 30,
+    timeLimitMs: 8000,
+  } as const;
+  const { results } = await simulateRun(specOf(request, 1), { system: definition });
+  return results.faults.map((fault) => ({ ...fault, durationMs: (fault.stopTime! - fault.injectedTime!) / 1e6 }));
+}
+
+it('measures an election by the status, and scales dense faults to it', { tags: 'integration' }, async () => {
+  const [quick, slow] = [await denseFaults(80, true), await denseFaults(600, true)];
+  expect(slow[0]!.hit).toEqual([slow[0]!.leader]);
+  expect(slow[0]!.durationMs).toBeGreaterThan(450);
+  expect(slow[1]!.startTime).toBeGreaterThan(slow[0]!.stopTime!);
+  expect(quick[0]!.durationMs).toBeLessThan(400);
+  expect(quick.length).toBeGreaterThan(2 * slow.length);
+});
+
+it('hits one node after another until writes stop, if there is no status', { tags: 'integration' }, async () => {
+  const faults = await denseFaults(1200, false);
+  const search = faults.slice(0, 1 + faults.findIndex(({ durationMs }) => durationMs > 1000));
+  expect(search.flatMap(({ hit }) => hit).join()).toMatch(/^n1(,n2(,n3)?)?$/);
+});
+
+it('does not exceed the for= of dense faults to measure an election', { tags: 'integration' }, async () => {
+  const faults = await denseFaults(600, true, ':for=20ms');
+  expect(Math.max(...faults.map(({ durationMs }) => durationMs))).toBe(20);
+});
