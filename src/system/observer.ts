@@ -17,9 +17,12 @@ export interface SystemObserver {
   readonly traces?: TraceObserver;
   /**
    * Set by `raftTraces`: the nodes' own program writes `/data/trace.jsonl`, in simulations too.
-   * `clock` is the one that it reads for the times.
+   * `clock` is the one that it reads for the times, and `when` says with which options it writes.
    */
-  readonly traceFile?: { readonly clock: 'wall' | 'monotonic' };
+  readonly traceFile?: {
+    readonly clock: 'wall' | 'monotonic';
+    readonly when?: ((options: SystemOptions) => boolean) | undefined;
+  };
 }
 
 /** An observer with the internal hooks through which simulations see inside the built-in node. */
@@ -57,19 +60,25 @@ export function observerHooksOf(system: { readonly observer?: SystemObserver }):
  * Returns an observer for a Raft implementation whose nodes append events to `/data/trace.jsonl`
  * (see docs/reference/raft-traces.md). It checks the invariants that these events can show, and
  * adds them to the sequence diagram. Their `time` is in nanoseconds since the Unix epoch, or, with
- * `clock: 'monotonic'`, on the clock that `status` reports as `nowNs`. Throws a UsageError for any
- * other option.
+ * `clock: 'monotonic'`, on the clock that `status` reports as `nowNs`. A run has no observer if
+ * `when` returns false for the system's options. Throws a UsageError for any other option.
  */
 export function raftTraces({
   clock = 'wall',
+  when,
   ...others
 }: {
   readonly clock?: 'wall' | 'monotonic';
+  readonly when?: (options: SystemOptions) => boolean;
 } = {}): SystemObserver {
-  if (!['wall', 'monotonic'].includes(clock) || Object.keys(others).length > 0) {
-    throw new UsageError('bad-system', "raftTraces: expected { clock: 'wall' } or { clock: 'monotonic' }");
+  const isWhenValid = when === undefined || typeof when === 'function';
+  if (!['wall', 'monotonic'].includes(clock) || !isWhenValid || Object.keys(others).length > 0) {
+    throw new UsageError(
+      'bad-system',
+      "raftTraces: expected { clock?: 'wall' | 'monotonic', when?: (options) => boolean }",
+    );
   }
-  return { traceFile: { clock } };
+  return { traceFile: { clock, when } };
 }
 
 /**

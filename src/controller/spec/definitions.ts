@@ -35,14 +35,16 @@ function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefin
 }
 
 /**
- * Returns the definition of a run's system. Throws a UsageError if it has not been loaded, or if
- * another one has.
+ * Returns the definition of a run's system, without its observer if the run's options turn traces
+ * off. Throws a UsageError if it has not been loaded, or if another one has.
  */
 export function systemOf(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
   const { name, module } = spec.system;
   const system = findSystem(spec, loaded);
   if (system?.name === name) {
-    return system;
+    const { observer, ...unobserved } = system;
+    const when = observer?.traceFile?.when;
+    return when === undefined || when(spec.system.options) ? system : unobserved;
   }
   throw new UsageError('bad-option', `the run tested ${name}${loaded === undefined ? '' : `, not ${loaded.name}`}`, {
     remedy:

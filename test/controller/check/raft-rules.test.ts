@@ -4,6 +4,7 @@ import { checkProtocol, uncheckedRules } from '../../../src/checker/protocol.ts'
 import { recordRuleViolations } from '../../../src/controller/check/check-traces.ts';
 import { StatusRules } from '../../../src/controller/monitors/status-rules.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
+import { systemOf } from '../../../src/controller/spec/definitions.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { raftTraces } from '../../../src/system/observer.ts';
@@ -196,6 +197,16 @@ describe('traces of other systems', () => {
     });
     const reason = expect.stringMatching(/calls a node "(1|2|n1:7000)", but must use the run's names: n1, n2$/);
     expect(result).toMatchObject({ valid: 'unknown', reason });
+  });
+
+  it('are expected only with the options that `when` accepts', async () => {
+    const system = await loadSystem(join(import.meta.dirname, '../../../examples/rafts/hashicorp-raft/system.ts'));
+    const observerWith = (traces: string) =>
+      systemOf(specOf({ backend: 'docker', system, systemOptions: { traces } }, 1), { system: system.definition })
+        .observer;
+    expect(observerWith('yes')).toBeDefined();
+    expect(observerWith('no')).toBeUndefined();
+    expect(() => raftTraces({ when: false as never })).toThrow('raftTraces: expected');
   });
 
   it('reject an unknown clock', () => {
