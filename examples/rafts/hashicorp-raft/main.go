@@ -1,5 +1,4 @@
-// A replicated list on hashicorp/raft. Usage: server SELF [MEMBER...]
-// Without members, it waits to be added to a cluster.
+// A replicated list on hashicorp/raft. Usage: server SELF MEMBER...
 package main
 
 import (
@@ -61,6 +60,15 @@ func member(name string) (raft.ServerID, raft.ServerAddress) {
 	return raft.ServerID(name), raft.ServerAddress(name + ":7000")
 }
 
+func describeMembers(servers []raft.Server) []any {
+	members := []any{}
+	for _, server := range servers {
+		role := map[raft.ServerSuffrage]string{raft.Voter: "voter", raft.Nonvoter: "learner"}[server.Suffrage]
+		members = append(members, map[string]any{"id": server.ID, "role": role})
+	}
+	return members
+}
+
 func main() {
 	self, address := member(os.Args[1])
 	config, state, boot := raft.DefaultConfig(), &list{}, time.Now().UnixMilli()
@@ -70,7 +78,7 @@ func main() {
 	store := must(bolt.NewBoltStore("/data/raft.db"))
 	snapshots := must(raft.NewFileSnapshotStore("/data", 2, os.Stderr))
 	transport := must(raft.NewTCPTransport(string(address), nil, 3, 5*time.Second, os.Stderr))
-	if len(os.Args) > 2 && !must(raft.HasExistingState(store, store, snapshots)) {
+	if !must(raft.HasExistingState(store, store, snapshots)) {
 		var members raft.Configuration
 		for _, name := range os.Args[2:] {
 			id, address := member(name)
@@ -78,7 +86,11 @@ func main() {
 		}
 		must(0, raft.BootstrapCluster(config, store, store, snapshots, transport, members))
 	}
-	node := must(raft.NewRaft(config, state, store, store, snapshots, transport))
+	newRaft := raft.NewRaft
+	if os.Getenv("TRACES") == "yes" {
+		newRaft = newTracedRaft
+	}
+	node := must(newRaft(config, state, store, store, snapshots, transport))
 
 	serve := func(route string, handle func(*http.Request) (any, error)) {
 		http.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
@@ -104,15 +116,16 @@ func main() {
 	serve("GET /deliveries/{from}", func(r *http.Request) (any, error) {
 		return map[string]any{"boot": boot, "messages": state.from(must(strconv.Atoi(r.PathValue("from"))))}, nil
 	})
+	serve("POST /end", func(*http.Request) (any, error) {
+		// A barrier is committed only by a current leader, and applied after all earlier entries.
+		err := node.Barrier(0).Error()
+		return len(state.from(1)), err
+	})
 	serve("GET /status", func(*http.Request) (any, error) {
 		term := node.CurrentTerm()
 		// The role belongs to this term only if the term is still the same afterwards.
 		isLeader := node.State() == raft.Leader && node.CurrentTerm() == term
-		members := []any{}
-		for _, server := range node.GetConfiguration().Configuration().Servers {
-			role := map[raft.ServerSuffrage]string{raft.Voter: "voter", raft.Nonvoter: "learner"}[server.Suffrage]
-			members = append(members, map[string]any{"id": server.ID, "role": role})
-		}
+		members := describeMembers(node.GetConfiguration().Configuration().Servers)
 		messages := state.from(1)
 		digest := fmt.Sprint(crc32.ChecksumIEEE([]byte(strings.Join(messages, " "))))
 		return map[string]any{

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { defineSystem, NotLeader, ResponseError, type TestedNode } from 'raft-chaos';
+import { defineSystem, NotLeader, ResponseError, raftTraces, type TestedNode } from 'raft-chaos';
 
 async function post<Body>(node: TestedNode, path: string): Promise<Body> {
   try {
@@ -11,20 +11,21 @@ async function post<Body>(node: TestedNode, path: string): Promise<Body> {
 
 export default defineSystem({
   name: 'hashicorp-raft',
+  options: { traces: { summary: 'whether the nodes write traces', default: 'yes', values: ['yes', 'no'] } },
   image: () => {
     const env = { ...process.env, GOOS: 'linux', CGO_ENABLED: '0' };
     execFileSync('go', ['build', '-o', 'server'], { cwd: import.meta.dirname, env });
     return { files: { '/usr/local/bin/server': './server' } };
   },
-  command: ({ name, joins }, { nodes }) => ['server', name, ...(joins ? [] : nodes.map((node) => node.name))],
+  command: ({ name }, { nodes }) => ['server', name, ...nodes.map((node) => node.name)],
+  environment: (_, { options }) => ({ TRACES: options.traces }),
+  observer: raftTraces({ when: ({ traces }) => traces === 'yes' }),
   port: 8000,
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power', 'transfer', 'membership'],
   status: (node) => node.get('/status'),
   actions: {
     snapshot: (node) => post(node, '/snapshot'),
-    removeMember: (leader, { name }) => post(leader, `/members/${name}/none`),
-    addMember: (leader, { name }) => post(leader, `/members/${name}/voter`),
     transferLeadership: (leader, to) => post(leader, `/transfer/${to.name}`),
     changeMembers: async (leader, { voters, learners }, { nodes }) => {
       const kept = [...voters, ...learners].map(({ name }) => name);
@@ -45,6 +46,7 @@ export default defineSystem({
     broadcast: (node) => ({
       broadcast: (message) => post(node, `/broadcast/${message}`),
       deliveries: (from) => node.get(`/deliveries/${from}`),
+      readEnd: () => post(node, '/end'),
     }),
   },
 });
