@@ -69,6 +69,14 @@ func describeMembers(servers []raft.Server) []any {
 	return members
 }
 
+// confirmRead waits until the state has every acknowledged write, and returns the index that it has
+// reached. Only a current leader can commit a barrier.
+func confirmRead(node *raft.Raft) (uint64, error) {
+	barrier := node.Barrier(0)
+	err := barrier.Error()
+	return barrier.(raft.IndexFuture).Index(), err
+}
+
 func main() {
 	self, address := member(os.Args[1])
 	config, state, boot := raft.DefaultConfig(), &list{}, time.Now().UnixMilli()
@@ -86,9 +94,10 @@ func main() {
 		}
 		must(0, raft.BootstrapCluster(config, store, store, snapshots, transport, members))
 	}
-	newRaft := raft.NewRaft
+	newRaft, confirm := raft.NewRaft, confirmRead
 	if os.Getenv("TRACES") == "yes" {
-		newRaft = newTracedRaft
+		trace := &tracer{}
+		newRaft, confirm = trace.newRaft, trace.confirmRead
 	}
 	node := must(newRaft(config, state, store, store, snapshots, transport))
 
@@ -117,8 +126,7 @@ func main() {
 		return map[string]any{"boot": boot, "messages": state.from(must(strconv.Atoi(r.PathValue("from"))))}, nil
 	})
 	serve("POST /end", func(*http.Request) (any, error) {
-		// A barrier is committed only by a current leader, and applied after all earlier entries.
-		err := node.Barrier(0).Error()
+		_, err := confirm(node)
 		return len(state.from(1)), err
 	})
 	serve("GET /status", func(*http.Request) (any, error) {

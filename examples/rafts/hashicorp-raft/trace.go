@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"io"
 	"os"
@@ -26,11 +27,11 @@ type tracer struct {
 	servers                []raft.Server
 }
 
-// newTracedRaft is raft.NewRaft with a trace.
-func newTracedRaft(config *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore,
+// newRaft is raft.NewRaft with a trace.
+func (t *tracer) newRaft(config *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore,
 	snapshots raft.SnapshotStore, transport raft.Transport) (*raft.Raft, error) {
 	file := must(os.OpenFile("/data/trace.jsonl", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
-	t := &tracer{file: json.NewEncoder(file), role: "follower"}
+	t.file, t.role = json.NewEncoder(file), "follower"
 	t.recovered(logs, stable, snapshots)
 
 	traced := tracedTransport{transport.(*raft.NetworkTransport), t, make(chan raft.RPC)}
@@ -96,6 +97,16 @@ func (t *tracer) recovered(logs raft.LogStore, stable raft.StableStore, snapshot
 	t.write("recovered", fields{"term": t.term, "votedFor": votedFor, "index": index, "terms": terms})
 }
 
+func (t *tracer) confirmRead(node *raft.Raft) (uint64, error) {
+	id := rand.Text()
+	t.step(func() { t.write("read", fields{"id": id}) })
+	index, err := confirmRead(node)
+	if err == nil {
+		t.step(func() { t.write("read", fields{"id": id, "index": index}) })
+	}
+	return index, err
+}
+
 // A raft.Candidate is only a pre-candidate until it raises its term.
 var roles = map[raft.RaftState]string{raft.Follower: "follower", raft.Candidate: "pre-candidate", raft.Leader: "leader"}
 
@@ -146,12 +157,15 @@ func (t tracedLogs) StoreLogs(logs []*raft.Log) error {
 	t.step(func() {
 		var entries []fields
 		for _, entry := range logs {
-			summary := entry.Type.String()
-			if entry.Type == raft.LogCommand {
-				summary = string(entry.Data)
+			traced := fields{"term": entry.Term, "summary": entry.Type.String()}
+			switch entry.Type {
+			case raft.LogCommand:
+				traced["summary"] = string(entry.Data)
+			case raft.LogConfiguration:
+				traced["members"] = describeMembers(raft.DecodeConfiguration(entry.Data).Servers)
 			}
 			if entry.Index > t.snapshot {
-				entries = append(entries, fields{"term": entry.Term, "summary": summary})
+				entries = append(entries, traced)
 			}
 		}
 		if err == nil && len(entries) > 0 {
@@ -239,7 +253,7 @@ func acknowledgment(request fields, success bool, term uint64) fields {
 	if success {
 		return fields{"kind": "append-accepted", "term": request["term"], "index": request["index"]}
 	}
-	return fields{"kind": "append-rejected", "term": term, "index": request["index"]}
+	return fields{"kind": "append-rejected", "term": term}
 }
 
 type tracedTransport struct {

@@ -52,9 +52,7 @@ export const mistakes = [
     name: 'read-without-quorum',
     summary: 'a leader serves reads from its own state, without asking a majority',
     file: 'main.go',
-    edits: [
-      ['err := node.Barrier(0)', 'if MISTAKE && node.State() == raft.Leader { return len(state.from(1)), nil }\n$&'],
-    ],
+    edits: [['barrier := ', 'if MISTAKE && node.State() == raft.Leader { return node.AppliedIndex(), nil }\n$&']],
   },
   {
     name: 'no-fsync',
