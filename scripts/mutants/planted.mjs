@@ -19,7 +19,7 @@ export function plant({ name, also, ...change }, folder) {
 
 /** Returns the copy's `dist`. */
 export function copyBuild(checkout, copy) {
-  for (const part of ['dist', 'package.json']) {
+  for (const part of ['dist', 'node-image', 'package.json']) {
     cpSync(join(checkout, part), join(copy, part), { recursive: true });
   }
   symlinkSync(join(checkout, 'node_modules'), join(copy, 'node_modules'));
@@ -27,7 +27,7 @@ export function copyBuild(checkout, copy) {
 }
 
 /** Replaces a string in a file. It must occur once, or `occurrences` times. */
-function edit(path, { from, to, occurrences = 1 }) {
+export function edit(path, { from, to, occurrences = 1 }) {
   const parts = readFileSync(path, 'utf8').split(from);
   if (parts.length !== occurrences + 1) {
     throw new Error(`${path} has its text ${parts.length - 1} times: ${from}`);

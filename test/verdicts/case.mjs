@@ -15,6 +15,7 @@ import { join } from 'node:path';
  * @property {{ miss?: string, unknown?: string, invalid?: string }} [accepts] The exceptions to
  *   `is`, each with its reason. `miss` lets a bug go unfound.
  * @property {{ folder: string, runsScripts?: boolean }} [packages] Where `npm ci` must run first.
+ * @property {() => void} [prepare] Writes files that the command needs.
  *
  * @typedef {object} Run
  * @property {number} seed
@@ -40,7 +41,8 @@ const verdictByExitStatus = [true, false, 'unknown'];
  * Runs a case's command, and returns a `Run`. Throws if the command is refused or the harness
  * fails, even if another run of the same swarm found an anomaly. `failedStartsOf` is the exception.
  */
-export function runCommand({ command, packages }, seed, runsDir) {
+export function runCommand({ command, packages, prepare }, seed, runsDir) {
+  prepare?.();
   if (packages !== undefined) {
     installPackages(packages);
   }

@@ -8,6 +8,7 @@ import { systemOf } from '../../../src/controller/spec/definitions.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { raftTraces } from '../../../src/system/observer.ts';
+import { withDirectory } from '../../cli/command-line.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
 describe('rules from status', () => {
@@ -214,32 +215,41 @@ describe('traces of other systems', () => {
   });
 });
 
-describe('a simulated Raft program', { tags: 'slow' }, () => {
-  const module = join(import.meta.dirname, '../../verdicts/accuracy/systems/small-raft.mjs');
+describe('the textbook Raft', { tags: 'slow' }, () => {
+  const root = join(import.meta.dirname, '../../..');
+  const withoutFaults = { nemeses: [], timeLimitMs: 3000 };
 
-  async function simulate(options: Record<string, string>, request: Partial<TestRequest> = {}) {
+  async function simulate(module: string, request: Partial<TestRequest>) {
     const system = await loadSystem(module);
-    const spec = specOf(
-      { backend: 'sim', system, systemOptions: options, rate: 10, timeLimitMs: 20_000, ...request },
-      1,
-    );
+    const spec = specOf({ backend: 'sim', system, rate: 10, timeLimitMs: 20_000, ...request }, 1);
     return (await simulateRun(spec, { system: system.definition })).results;
   }
 
+  async function simulateEdited(edit: { file: string; from: string; to: string }, request: Partial<TestRequest> = {}) {
+    const { plant } = await import(join(root, 'scripts/mutants/subjects/textbook.mjs'));
+    return withDirectory((folder) =>
+      simulate(plant(folder, [{ name: 'edited', ...edit }]), { systemOptions: { mistake: 'edited' }, ...request }),
+    );
+  }
+
   it('is invalid if all nodes claim to lead term 1', async () => {
-    const { anomalies } = await simulate({ style: 'bad-two-leaders' }, { nemeses: [], timeLimitMs: 3000 });
+    const module = join(root, 'test/verdicts/accuracy/systems/raft-status.mjs');
+    const { anomalies } = await simulate(module, { systemOptions: { style: 'bad-two-leaders' }, ...withoutFaults });
     expect(anomalies.slice(0, 2).map(({ kind }) => kind)).toEqual(['election-safety', 'state-machine-safety']);
   });
 
   it('is invalid if its trace shows a commit without a majority', async () => {
-    const { anomalies } = await simulate({ style: 'bad-early-commit' }, { nemeses: [], timeLimitMs: 3000 });
+    const from = 'this.#pendingWrites.set(this.#storage.lastIndex, done);';
+    const to = `${from} return this.#commitTo(this.#storage.lastIndex);`;
+    const { anomalies } = await simulateEdited({ file: 'raft.js', from, to }, withoutFaults);
     expect(anomalies[0]?.kind).toBe('commit-majority');
   });
 
-  it.each(['all', 'role', 'role+send', 'recovered+role+append+commit', 'recovered+role+send+commit+members'])(
-    'gets no false alarm if it traces %s',
+  it.each(['.*', 'role', 'role|send', 'recovered|role|append|commit', 'recovered|role|send|commit|members'])(
+    'gets no false alarm if it traces the events %s',
     async (events) => {
-      expect((await simulate({ events })).checkers['protocol']).toMatchObject({ valid: true });
+      const edit = { file: 'server.js', from: 'writeSync(file', to: `/^(${events})$/.test(event) && writeSync(file` };
+      expect((await simulateEdited(edit)).checkers['protocol']).toMatchObject({ valid: true });
     },
   );
 });

@@ -1,4 +1,6 @@
-import { parse } from 'node:path';
+import { join, parse } from 'node:path';
+import { plant as plantTextbook } from '../../../scripts/mutants/subjects/textbook.mjs';
+import { root } from '../case.mjs';
 import * as npmBugs from '../npm-bugs/suite.mjs';
 import { handlers } from './systems/races-workload.mjs';
 
@@ -10,7 +12,7 @@ const shop = {
 /**
  * The systems of the accuracy suite. Each becomes a case for every backend on which it runs.
  *
- * - `is`, `accepts`, `packages`: as in ../case.mjs.
+ * - `is`, `accepts`, `packages`, `prepare`: as in ../case.mjs.
  * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. An
  *   entry cannot set others, so it cannot be tuned.
  * - `swarmSize`: 10, except for the bugs of npm packages, and for those of later scenarios.
@@ -101,9 +103,10 @@ const systems = [
   styled('dropped-commits', 'ok-savepoint', 'counter'),
   styled('dropped-commits', 'bad-retry-transaction', 'counter'),
 
-  styled('small-raft', 'ok-plain', 'set'),
-  styled('small-raft', 'ok-stale-role', 'set'),
-  styled('small-raft', 'bad-two-leaders', 'set'),
+  { is: 'correct', system: 'examples/rafts/textbook/system.ts', swarmSize: 30, docker: true },
+  ...['vote-ignores-index', 'votes-twice', 'commits-beyond-match', 'no-fsync'].map(brokenTextbook),
+  styled('raft-status', 'ok-stale-role', 'broadcast'),
+  styled('raft-status', 'bad-two-leaders', 'broadcast'),
 
   styled('feed', 'ok-plain', 'log', { docker: true }),
   styled('feed', 'bad-write-behind', 'log'),
@@ -195,7 +198,7 @@ const systems = [
 export default { cases: systems.flatMap(casesOf) };
 
 function casesOf(entry) {
-  const { is, accepts, packages, docker, kubernetes, swarmSize = 10 } = entry;
+  const { is, accepts, packages, prepare, docker, kubernetes, swarmSize = 10 } = entry;
   const options = ['system', 'option', 'workload', 'bug'].filter((key) => entry[key] !== undefined);
   const command = `raft-chaos run ${options.map((key) => `--${key} ${entry[key]}`).join(' ')}`;
 
@@ -212,7 +215,7 @@ function casesOf(entry) {
 
   return Object.entries(backendArgs).map(([backend, args]) => {
     const name = `${nameOf(entry)}/${backend}`;
-    return { name, is, command: `${command} ${args}`, backend, seeds: [1], accepts, packages };
+    return { name, is, command: `${command} ${args}`, backend, seeds: [1], accepts, packages, prepare };
   });
 }
 
@@ -228,6 +231,12 @@ function nameOf({ system, option, workload, bug }) {
 function styled(name, style, workload, more = {}) {
   const is = style.startsWith('ok-') ? 'correct' : 'broken';
   return { is, system: pathOf(name), option: `style=${style}`, workload, ...more };
+}
+
+function brokenTextbook(mistake) {
+  const folder = 'runs/planted/textbook';
+  const prepare = () => plantTextbook(join(root, folder));
+  return { is: 'broken', system: `${folder}/system.ts`, option: `mistake=${mistake}`, swarmSize: 30, prepare };
 }
 
 function maelstrom(is, program) {

@@ -1,0 +1,74 @@
+// Runs one node. Clients use HTTP, and peers send each other JSON lines over TCP.
+
+import { openSync, writeSync } from 'node:fs';
+import http from 'node:http';
+import net from 'node:net';
+import { Raft } from './raft.js';
+
+const { NODE_NAME: self, NODES, PORT, TRACES } = process.env;
+const folder = '/data';
+const peerPort = 7000;
+/** TCP can take long to recover from a partition, so a silent peer gets a new connection. */
+const maxSilenceMs = 1000;
+
+const boot = Date.now();
+const links = new Map();
+const trace = TRACES === 'yes' ? openTrace() : undefined;
+const raft = new Raft({ self, nodes: NODES.split(','), send, folder, trace });
+net.createServer(servePeer).listen(peerPort);
+http.createServer(serveClient).listen(Number(PORT));
+
+function openTrace() {
+  const file = openSync(`${folder}/trace.jsonl`, 'a');
+  return (event, fields) => writeSync(file, `${JSON.stringify({ time: Date.now() * 1e6, event, ...fields })}\n`);
+}
+
+function send(to, message) {
+  let link = links.get(to);
+  if (link === undefined || link.socket.destroyed || Date.now() - link.heardMs > maxSilenceMs) {
+    link?.socket.destroy();
+    const socket = net.connect({ host: to, port: peerPort, noDelay: true }).on('error', ignoreError);
+    link = { socket, heardMs: Date.now() };
+    links.set(to, link);
+  }
+  link.socket.write(`${JSON.stringify([self, message])}\n`);
+}
+
+function servePeer(socket) {
+  let partialLine = '';
+  socket.on('error', ignoreError).on('data', (chunk) => {
+    const lines = (partialLine + chunk).split('\n');
+    partialLine = lines.pop();
+    for (const line of lines) {
+      const [from, message] = JSON.parse(line);
+      if (links.has(from)) {
+        links.get(from).heardMs = Date.now();
+      }
+      raft.receive(from, message);
+    }
+  });
+}
+
+/** A broken connection only loses messages, which Raft tolerates. */
+function ignoreError() {}
+
+function serveClient(request, response) {
+  const [, route, argument, value] = request.url.split('/');
+  const respond = (body) => response.end(JSON.stringify(body));
+  switch (route) {
+    case 'status':
+      return respond(raft.status());
+    case 'broadcast':
+      return raft.propose({ type: 'broadcast', message: argument }, respond);
+    case 'deliveries':
+      return respond({ boot, messages: raft.state.messages.slice(Number(argument) - 1) });
+    case 'end':
+      return raft.read(({ messages }) => messages.length, respond);
+    case 'write':
+      return raft.propose({ type: 'write', key: argument, value: Number(value) }, respond);
+    case 'read':
+      return raft.read(({ registers }) => registers[argument] ?? null, respond);
+    default:
+      return response.writeHead(404).end();
+  }
+}
