@@ -261,12 +261,12 @@ export function checkDurableVote(
     return null;
   }
 
-  const persisted = votedFor === null ? `term ${term}` : `its vote for ${votedFor} in term ${term}`;
+  const action = votedFor === null ? `acted in term ${term}` : `cast its vote for ${votedFor} in term ${term}`;
   const started = votedFor === null ? `in term ${recovered.term}` : 'without it';
   return {
     rule: 'durable-vote',
     nodes: [node],
-    sentence: `${node} had persisted ${persisted}, but restarted ${started}`,
+    sentence: `${node} had ${action}, but restarted ${started}`,
     term,
   };
 }

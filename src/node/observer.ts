@@ -1,9 +1,7 @@
 import { nowMs } from '../base/ports/clock.ts';
 import { ClusterView } from '../raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../raft-rules/explanation/raft-explainer.ts';
-import { TraceMonitor } from '../raft-rules/monitors/trace-monitor.ts';
-import { parseTraceLine } from '../raft-rules/parse-trace.ts';
-import { TraceCollector } from '../raft-rules/trace-summary.ts';
+import { foreignTraceObserver } from '../raft-rules/raft-traces.ts';
 import type { HookedObserver } from '../system/observer.ts';
 import { isKnownToPeers } from './identities.ts';
 import { AvailabilityMonitor } from './monitors/availability-monitor.ts';
@@ -49,9 +47,8 @@ export function raftObserver(): HookedObserver {
     corruption: logCorruption,
     isKnownToPeers,
     traces: {
-      parse: parseTraceLine,
-      check: (onViolation) => new TraceMonitor(onViolation),
-      summarize: (node) => new TraceCollector(node),
+      ...foreignTraceObserver,
+      // These traces have every event, so an explanation may also conclude from what is missing.
       explain: (focus, nodes, isExact, emit, options) => {
         const [minElectionTimeoutMs] = raftSettings(options).timing.electionTimeoutMs;
         return new RaftExplainer(new ClusterView(nodes, { isExact }), minElectionTimeoutMs, focus, emit);

@@ -88,8 +88,16 @@ export class ProtocolHistory<E extends { readonly term: number }> {
 
   /** Records a new leader. It must be the term's only one, and have the last committed entry. */
   recordElection(node: string, term: number, log: LogView): void {
+    this.recordLeader(node, term);
+    this.checkLeaderLog(node, term, log);
+  }
+
+  recordLeader(node: string, term: number): void {
     this.check(checkElectionSafety(node, term, this.#leaders.get(term)));
     this.#leaders.set(term, node);
+  }
+
+  checkLeaderLog(node: string, term: number, log: LogView): void {
     const last = this.#committed.get(this.lastCommitted);
     if (last !== undefined) {
       this.check(checkLeaderCompleteness(node, term, log, this.lastCommitted, last, last.node));

@@ -57,6 +57,21 @@ export function checkReadQuorum(
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
+/** Checks that a leader's read includes an entry that was committed in an earlier term. */
+export function checkReadIndex(
+  node: string,
+  term: number,
+  index: number,
+  committed: { readonly term: number; readonly index: number },
+): Verdict {
+  if (index >= committed.index) {
+    return null;
+  }
+  const problem = `${node}, the leader of term ${term}, serves a read at entry ${index}`;
+  const sentence = `${problem}, but entry ${committed.index} was committed in term ${committed.term}`;
+  return { rule: 'fresh-read', nodes: [node], sentence, entry: committed.index, term };
+}
+
 /** Reports a leader that still holds a lease while another node is leader of a later term. */
 export function overlappingLeaseViolation(node: string, term: number, next: string, nextTerm: number): Verdict {
   const problem = `${node} may still serve reads under its lease for term ${term}`;

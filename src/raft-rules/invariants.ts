@@ -116,12 +116,13 @@ export function checkVoteQuorum(
   term: number,
   voters: readonly string[],
   configurations: readonly (readonly TracedMember[])[],
+  evidence: 'stored' | 'delivered' = 'stored',
 ): Verdict {
   const missing = missingMajority(configurations, voters);
   if (missing === null) {
     return null;
   }
-  const sentence = `${node} is leader of term ${term}, but ${describeReplicas(voters)} a vote for it: no majority of ${missing}`;
+  const sentence = `${node} is leader of term ${term}, but ${describeReplicas(voters, evidence)} a vote for it: no majority of ${missing}`;
   return { rule: 'vote-majority', nodes: [node], sentence, term };
 }
 
@@ -271,6 +272,40 @@ export function checkAckInLog(node: string, leader: string, match: number, last:
   return { rule: 'follower-progress', nodes: [node, leader], sentence, entry: match, term };
 }
 
+/** Checks that a follower acknowledges only entries that it has synced. */
+export function checkAckDurable(node: string, leader: string, match: number, durable: number): Verdict {
+  if (match <= durable) {
+    return null;
+  }
+  const sentence = `${node} acknowledges entry ${match} to ${leader}, but its log is durable only up to entry ${durable}`;
+  return { rule: 'follower-progress', nodes: [node, leader], sentence, entry: match };
+}
+
+/** Checks that a follower acknowledges or commits an entry only if its leader has the same one. */
+export function checkMatchesLeader(
+  action: 'acknowledges' | 'commits',
+  node: string,
+  log: LogView,
+  index: number,
+  leader: { readonly name: string; readonly log: LogView },
+): Verdict {
+  if (!differAt(log, leader.log, index)) {
+    return null;
+  }
+  const sentence = `${node} ${action} entry ${index} of term ${log.termAt(index)}, which is not in the log of its leader ${leader.name}`;
+  const rule = action === 'commits' ? 'state-machine-safety' : 'follower-progress';
+  return { rule, nodes: [node, leader.name], sentence, entry: index };
+}
+
+/** Checks that a node commits only entries that it has. */
+export function checkCommitInLog(node: string, index: number, last: number): Verdict {
+  if (index <= last) {
+    return null;
+  }
+  const sentence = `${node} commits entry ${index}, but its log ends at ${last}`;
+  return { rule: 'state-machine-safety', nodes: [node], sentence, entry: index };
+}
+
 /**
  * Checks that all nodes commit the same entry at a given index. `expected` is the entry that node
  * `otherNode` committed there.
@@ -319,12 +354,14 @@ export function checkCommitQuorum(
   term: number,
   replicas: readonly string[],
   configurations: readonly (readonly TracedMember[])[],
+  evidence: 'stored' | 'acknowledged' = 'stored',
 ): Verdict {
   const missing = missingMajority(configurations, replicas);
   if (missing === null) {
     return null;
   }
-  const sentence = `${node} commits entry ${index}, which ${describeReplicas(replicas)}: no majority of ${missing}`;
+  const verb = evidence === 'stored' ? evidence : `confirmed as stored in term ${term}`;
+  const sentence = `${node} commits entry ${index}, which ${describeReplicas(replicas, verb)}: no majority of ${missing}`;
   return { rule: 'commit-majority', nodes: [node], sentence, entry: index, term };
 }
 
@@ -342,7 +379,8 @@ export function checkDurableLog(node: string, index: number, stored: LogView, re
   if (index <= recovered.last && !differAt(stored, recovered, index)) {
     return null;
   }
-  const sentence = `${node} had persisted entry ${index}, but restarted without it: its log ends at ${recovered.last}`;
+  const detail = index > recovered.last ? `its log ends at ${recovered.last}` : 'it has a different entry there';
+  const sentence = `${node} had confirmed entry ${index} as stored, but restarted without it: ${detail}`;
   return { rule: 'durable-log', nodes: [node], sentence, entry: index };
 }
 
@@ -391,7 +429,7 @@ export function checkMessageIgnored(
   if (!hasEffect) {
     return null;
   }
-  const sentence = `${node} is in term ${term}, but acts on a ${message.kind} message from ${from} for term ${message.term}`;
+  const sentence = `${node} is in term ${term}, but acts on the ${message.kind} message from ${from} for term ${message.term}`;
   return { rule: 'current-term', nodes: [node, from], sentence, term };
 }
 
@@ -400,7 +438,7 @@ export function checkMessageIgnored(
  * the Raft paper).
  */
 export function staleTermViolation(node: string, term: number, from: string, message: MessageHeader): Verdict {
-  const sentence = `${node} stays in term ${term}, although ${from} sent it a ${message.kind} message for term ${message.term}`;
+  const sentence = `${node} stays in term ${term}, although ${from} sent it ${message.kind} for term ${message.term}`;
   return { rule: 'current-term', nodes: [node, from], sentence, term };
 }
 
@@ -449,6 +487,15 @@ export function checkSingleSnapshotSender(node: string, index: number, first: st
   return { rule: 'snapshot', nodes: [node, first, sender], sentence, entry: index };
 }
 
+/** Checks that a snapshot covers only committed entries. */
+export function checkSnapshotCommitted(node: string, index: number, commitIndex: number): Verdict {
+  if (index <= commitIndex) {
+    return null;
+  }
+  const sentence = `${node} takes a snapshot at entry ${index}, but its log is committed only up to entry ${commitIndex}`;
+  return { rule: 'snapshot', nodes: [node], sentence, entry: index };
+}
+
 /** Checks that a snapshot's term matches the term of the last entry it covers. */
 export function checkSnapshotTerm(node: string, index: number, term: number, committedTerm: number): Verdict {
   if (term === committedTerm) {
@@ -493,11 +540,11 @@ function isRetained(index: number, before: LogView, after: LogView): boolean {
   return term === null || index <= after.start || after.termAt(index) === term;
 }
 
-function describeReplicas(nodes: readonly string[]): string {
+function describeReplicas(nodes: readonly string[], verb: string): string {
   if (nodes.length === 0) {
-    return 'no node has stored';
+    return `no node has ${verb}`;
   }
-  return `only ${formatList([...nodes].sort())} ${nodes.length > 1 ? 'have' : 'has'} stored`;
+  return `only ${formatList([...nodes].sort())} ${nodes.length > 1 ? 'have' : 'has'} ${verb}`;
 }
 
 /**

@@ -3,15 +3,6 @@ import { isNumber, isRecord, tryParseJson } from '../base/value-checks.ts';
 import type { TraceEvent, TraceLine } from './trace.ts';
 
 /**
- * Parses a line of `trace.jsonl`. Returns null if the line is malformed. Only fields that are
- * actually used are validated.
- */
-export function parseTraceLine(line: string): TraceEvent | null {
-  const value = tryParseJson(line);
-  return isTraceEvent(value) ? value : null;
-}
-
-/**
  * A line that is JSON, but no event. Unlike a torn line, it shows a mistake in the program that
  * wrote it.
  */
@@ -21,28 +12,48 @@ export interface InvalidLine extends TraceLine {
 }
 
 /**
- * Parses a line that another Raft implementation wrote on `node`, and fills in its optional fields.
+ * Parses a line of the trace of `node`, and fills in its optional fields.
  * Returns null if it is not a JSON object.
  */
-export function parseForeignLine(line: string, node: string): TraceEvent | InvalidLine | null {
-  const fields = tryParseJson(line);
-  if (!isRecord(fields)) {
+export function parseTraceLine(line: string, node: string): TraceEvent | InvalidLine | null {
+  const event = tryParseJson(line);
+  if (!isRecord(event)) {
     return null;
   }
-  const { from = node, to = node, kind, term, index = null, entries } = fields;
-
-  // A message without an id gets one that its sender and its receiver derive alike.
-  const id = `${from} ${to} ${kind} ${term} ${index}`;
-  const defaults = { boot: 1, leader: null, position: 0, snapshot: 0, configurations: [], id, from, to, index };
-
-  const event: Record<string, unknown> = { ...defaults, ...fields, node };
-  if (event['event'] === 'snapshot' && !('members' in event)) {
-    event['members'] = [];
-  }
-  if (Array.isArray(entries)) {
-    event['entries'] = entries.map((entry) => ({ summary: '', ...entry }));
-  }
+  fillDefaults(event, node);
   return isTraceEvent(event) ? event : { event: 'invalid', time: 0, boot: 1, node, line: line.slice(0, 200) };
+}
+
+function fillDefaults(event: Record<string, unknown>, node: string): void {
+  const { entries } = event;
+  event['node'] = node;
+  event['boot'] ??= 1;
+  switch (event['event']) {
+    case 'send':
+    case 'receive':
+    case 'drop':
+      event[event['event'] === 'receive' ? 'to' : 'from'] ??= node;
+      event['index'] ??= null;
+      // A message without an id gets one that its sender and its receiver derive alike.
+      event['id'] = String(event['id'] ?? ['from', 'to', 'kind', 'term', 'index'].map((field) => event[field]));
+      return;
+    case 'recovered':
+      event['snapshot'] ??= 0;
+      event['configurations'] ??= [];
+      return;
+    case 'role':
+      event['leader'] ??= null;
+      return;
+    case 'append':
+      event['entries'] = Array.isArray(entries) ? entries.map((entry) => ({ summary: '', ...entry })) : null;
+      return;
+    case 'snapshot':
+      event['members'] ??= [];
+      return;
+    case 'read':
+      event['index'] ??= null;
+      return;
+  }
 }
 
 function isTraceEvent(value: unknown): value is TraceEvent {
@@ -50,9 +61,10 @@ function isTraceEvent(value: unknown): value is TraceEvent {
     return false;
   }
   // Most lines are messages, for which a schema would cost half as much again as parsing them.
-  const { event, id, from, to, kind, term } = value;
+  const { event, from, to, kind, term, index, granted } = value;
   if (event === 'send' || event === 'receive' || event === 'drop') {
-    return [id, from, to, kind].every((field) => typeof field === 'string') && isNumber(term);
+    const hasNames = [from, to, kind].every((field) => typeof field === 'string');
+    return hasNames && isNumber(term) && isNumber(index ?? 0) && typeof (granted ?? false) === 'boolean';
   }
   const schema = eventSchemas.get(event);
   return schema !== undefined && v.is(schema, value);
@@ -80,7 +92,11 @@ const eventSchemas: ReadonlyMap<unknown, v.GenericSchema> = new Map<TraceEvent['
   ['truncate', v.object({ index: number })],
   ['durable', v.object({ index: number })],
   ['role', v.object({ role: v.picklist(['follower', 'pre-candidate', 'candidate', 'leader']), term: number })],
-  ['commit', v.object({ commitIndex: number, position: number })],
-  ['snapshot', v.object({ index: number, installed: v.boolean(), term: number, members, position: number })],
+  ['commit', v.object({ commitIndex: number, term: number, position: v.optional(number) })],
+  [
+    'snapshot',
+    v.object({ index: number, installed: v.boolean(), term: number, members, position: v.optional(number) }),
+  ],
+  ['read', v.object({ id: v.union([v.string(), number]), index: v.nullable(number), lease: v.optional(v.boolean()) })],
   ['members', v.object({ members })],
 ]);

@@ -1,5 +1,5 @@
 import type { CommitPoint, Milestone, NodeTrace, RoleChange, TraceGap } from '../system/node-trace.ts';
-import { type parseForeignLine, parseTraceLine } from './parse-trace.ts';
+import { parseTraceLine } from './parse-trace.ts';
 import { formatTracedMembers, type TraceEvent } from './trace.ts';
 
 /**
@@ -18,7 +18,6 @@ const maxMilestones = 10_000;
 /** Reads a node's trace line by line and keeps only the data needed for the report. */
 export class TraceCollector {
   readonly #node: string;
-  readonly #parse: typeof parseForeignLine;
   readonly #boots: { boot: number; firstTime: number; lastTime: number }[] = [];
   readonly #roles: RoleChange[] = [];
   readonly #commits: CommitPoint[] = [];
@@ -31,8 +30,7 @@ export class TraceCollector {
   #malformedLines = 0;
   #truncatedAt: number | null = null;
 
-  constructor(node: string, parse: typeof parseForeignLine = parseTraceLine) {
-    this.#parse = parse;
+  constructor(node: string) {
     this.#node = node;
   }
 
@@ -41,7 +39,7 @@ export class TraceCollector {
    * leave a partial line.
    */
   addLine(line: string): void {
-    const event = this.#parse(line, this.#node);
+    const event = parseTraceLine(line, this.#node);
     if (event === null || event.event === 'invalid') {
       this.#malformedLines++;
     } else {
@@ -87,6 +85,7 @@ export class TraceCollector {
       case 'append':
       case 'truncate':
       case 'durable':
+      case 'read':
         return;
     }
   }

@@ -34,7 +34,7 @@ export interface CommitTrace extends TraceLine {
   readonly term: number;
   readonly commitIndex: number;
   /** The number of messages delivered up to the commit index. */
-  readonly position: number;
+  readonly position?: number;
 }
 
 /**
@@ -130,7 +130,7 @@ export interface SnapshotTrace extends TraceLine {
   readonly term: number;
   readonly members: readonly TracedMember[];
   /** The number of messages that the snapshot covers. */
-  readonly position: number;
+  readonly position?: number;
 }
 
 /** The node has switched to a new configuration, which may not be committed yet. */
@@ -139,7 +139,17 @@ export interface MembersTrace extends TraceLine {
   readonly members: readonly TracedMember[];
 }
 
+/** A linearizable read has arrived at a leader, or, with an `index`, is served at that entry. */
+interface ReadTrace extends TraceLine {
+  readonly event: 'read';
+  readonly id: string | number;
+  readonly index: number | null;
+  /** Whether the leader relies on a lease instead of a round of heartbeats. */
+  readonly lease?: boolean;
+}
+
 export type TraceEvent =
+  | ReadTrace
   | StartTrace
   | RecoveredTrace
   | RoleTrace

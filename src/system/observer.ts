@@ -195,9 +195,9 @@ export interface TraceObserver {
   parse(line: string, node: string): TracedEvent | null;
   /**
    * Checks all nodes' traces for protocol rule violations. Calls `onViolation` once for each
-   * violated rule. `nodes` are their names.
+   * violated rule.
    */
-  check?(onViolation: (violation: RuleViolation) => void, nodes: readonly string[]): TraceChecker;
+  check?(onViolation: (violation: RuleViolation) => void, context: TraceContext): TraceChecker;
   /** Summarizes a node's trace for that node's lane in the report. */
   summarize?(node: string): TraceSummarizer;
   /**
@@ -213,6 +213,16 @@ export interface TraceObserver {
   ): TraceExplainer;
 }
 
+/** The facts about a run that its traces do not show. */
+export interface TraceContext {
+  /** The names of all nodes. */
+  readonly nodes: readonly string[];
+  /** Whether a fault may change the members, or wipe a node. */
+  readonly mayReplaceNodes: boolean;
+  /** The nodes whose files a fault may have damaged. */
+  readonly damagedNodes: ReadonlySet<string>;
+}
+
 /** A trace line. The harness needs only its time, in nanoseconds on the node's own clock. */
 export interface TracedEvent {
   readonly time: number;
@@ -223,7 +233,10 @@ export interface TracedEvent {
  * chronological order.
  */
 export interface TraceChecker {
-  addEvent(event: TracedEvent): void;
+  /** `timeNs` is the time of the event since the start of the run. */
+  addEvent(event: TracedEvent, timeNs: number): void;
+  /** Called after the last line, to report the violations that only whole traces prove. */
+  finish?(): void;
   /**
    * Called when a node's trace has a gap, either because a line is malformed or because lines were
    * omitted (`isOmitted`).
@@ -233,10 +246,7 @@ export interface TraceChecker {
   readonly incompleteNodes: Iterable<string>;
   /** The mistake in each node's trace, such as `has a line without a time`. */
   readonly problems?: ReadonlyMap<string, string>;
-  /**
-   * For each rule, the events that it needs and that no trace had. If this method exists, only
-   * violations of rules that lack none count.
-   */
+  /** For each rule, the events that it needs and that no trace had. */
   missingEvents?(): ReadonlyMap<ProtocolRule, readonly string[]>;
 }
 

@@ -3,6 +3,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { CheckedTraces } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
+import { mayWipeNodes } from '../../nemesis/spec.ts';
 import type { SystemObserver } from '../../system/observer.ts';
 import { traceObserverOf } from '../spec/definitions.ts';
 import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-traces.ts';
@@ -22,6 +23,7 @@ export async function recordRuleViolations(
   source: TraceSource,
   test: TracedRun,
   userObserver: SystemObserver | undefined,
+  damagedNodes: ReadonlySet<string> = new Set(),
 ): Promise<void> {
   const observer = traceObserverOf(test.options, userObserver);
   if (observer?.check === undefined) {
@@ -41,24 +43,27 @@ export async function recordRuleViolations(
   let lines = 0;
   let timeNs = 0;
   const onViolation = (violation: RuleViolation) =>
-    getOrCreate(firstByRule, violation.rule, () => ({ ...violation, timeNs }));
-  const monitor = observer.check(onViolation, test.options.nodes);
+    getOrCreate(firstByRule, violation.rule, () => ({ timeNs, ...violation }));
+  const mayReplaceNodes = test.options.nemeses.some(mayWipeNodes);
+  const monitor = observer.check(onViolation, { nodes: test.options.nodes, mayReplaceNodes, damagedNodes });
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
     lines++;
     timeNs = next.timeNs;
     if (next.event === null) {
       monitor.markGap(next.node, next.isGap);
     } else {
-      monitor.addEvent(next.event);
+      monitor.addEvent(next.event, timeNs);
       const closestNs = distancesNs.get(next.node) ?? Number.POSITIVE_INFINITY;
       distancesNs.set(next.node, Math.min(Math.abs(timeNs), closestNs));
     }
   }
+  monitor.finish?.();
 
   // Record how much could be checked, so that the verdict claims no more than that.
-  // `missing` lists the events that each rule lacked. Only monitors of partial traces have it.
+  // `missing` lists the events that each rule lacked.
   const missing = monitor.missingEvents?.();
-  const problems = test.options.nodes.flatMap((node) => {
+  const expectedNodes = userObserver?.traceFile === undefined ? [...distancesNs.keys()] : test.options.nodes;
+  const problems = expectedNodes.flatMap((node) => {
     const problem = monitor.problems?.get(node) ?? describeUnusable(distancesNs.get(node), node in test.traceOffsetsNs);
     return problem === null ? [] : [`/data/trace.jsonl of ${node} ${problem}`];
   });
@@ -66,23 +71,9 @@ export async function recordRuleViolations(
   const value: CheckedTraces = { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
   endEvent(record, 'node-traces', value);
 
-  // A rule may seem violated only because the traces lack some of the events that it needs.
-  const violations = [...firstByRule.values()].filter(
-    ({ rule }) => missing === undefined || missing.get(rule)?.length === 0,
-  );
-  for (const violation of withCauseFirst(violations)) {
+  for (const violation of firstByRule.values()) {
     recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
   }
-}
-
-/**
- * Two leaders in one term result from a second vote, even if the nodes' clocks put the vote later.
- */
-function withCauseFirst(violations: readonly RuleViolation[]): RuleViolation[] {
-  const [first] = violations;
-  const isCause = ({ rule, term }: RuleViolation): boolean =>
-    first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;
-  return violations.toSorted((a, b) => Number(isCause(b)) - Number(isCause(a)));
 }
 
 /** Says why a node's trace cannot be checked, or returns null if it can. */

@@ -39,7 +39,8 @@ export async function collectEvidence(run: Run): Promise<void> {
   // A swarm stores no files, so simulated traces are checked in memory.
   const { observer } = cluster.system;
   if (inspector !== null && observer?.traceFile !== undefined) {
-    await recordRuleViolations(record, (node) => inspector.trace(node), { options, ...run.offsets }, observer);
+    const test = { options, ...run.offsets };
+    await recordRuleViolations(record, (node) => inspector.trace(node), test, observer, run.damagedNodes);
   }
 }
 

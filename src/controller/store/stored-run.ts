@@ -317,7 +317,13 @@ async function searchNodeFiles(cluster: Cluster, recorder: Recorder, folder: str
     beginEvent(record, 'node-logs');
     const value = searchNodeLogs(readNodeLogs(folder), cluster.system, recorder.damagedNodes);
     endEvent(record, 'node-logs', value);
-    await recordRuleViolations(record, traceFilesIn(folder), recorder.test, cluster.system.observer);
+    await recordRuleViolations(
+      record,
+      traceFilesIn(folder),
+      recorder.test,
+      cluster.system.observer,
+      recorder.damagedNodes,
+    );
     return null;
   } catch (error) {
     return writeError(error, join(folder, runFiles.nodes));

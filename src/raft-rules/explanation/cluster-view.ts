@@ -129,6 +129,7 @@ export class ClusterView {
         node.prevotesFor.clear();
         return;
       case 'recovered':
+        node.role = 'follower';
         this.#recover(node, event);
         return;
       case 'role':
@@ -161,6 +162,8 @@ export class ClusterView {
         return;
       case 'receive':
         this.#onReceive(node, event);
+        return;
+      case 'read':
         return;
     }
   }

@@ -223,10 +223,17 @@ function describeAppend(
 function describeRejection(
   { view }: ExplanationContext,
   { last, log }: NodeView,
-  { from, to, term, index }: MessageTrace,
+  { from, to, term, index: prevIndex }: MessageTrace,
 ): MessageDescription {
+  const rejection = {
+    text: `${from} rejects entries from ${to}`,
+    priority: 3,
+    groupKey: `refusal ${from} ${to}`,
+  } as const;
+  if (prevIndex === null) {
+    return rejection;
+  }
   const leader = view.node(to);
-  const prevIndex = index ?? 0;
   const followerTerm = log.get(prevIndex)?.term;
   const leaderTerm = leader?.log.get(prevIndex)?.term;
 
@@ -240,7 +247,7 @@ function describeRejection(
   } else if (followerTerm !== undefined && leaderTerm !== undefined && followerTerm !== leaderTerm) {
     reason = `has entry ${prevIndex} of term ${followerTerm} instead of term ${leaderTerm}`;
   }
-  return { text: `${from} rejects entries from ${to}: it ${reason}`, priority: 3, groupKey: `refusal ${from} ${to}` };
+  return { ...rejection, text: `${rejection.text}: it ${reason}` };
 }
 
 /**

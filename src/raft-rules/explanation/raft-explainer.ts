@@ -11,6 +11,7 @@ import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
+import type { InvalidLine } from '../parse-trace.ts';
 import {
   formatTracedMembers,
   type MembersTrace,
@@ -76,9 +77,9 @@ export class RaftExplainer implements TraceExplainer {
     this.#stallActivity = focus.stall === undefined ? null : new StallActivity(view, focus.stall);
   }
 
-  addEvent(timeNs: number, event: TraceEvent): void {
+  addEvent(timeNs: number, event: TraceEvent | InvalidLine): void {
     const node = this.#context.view.node(event.node);
-    if (node === undefined) {
+    if (node === undefined || event.event === 'invalid') {
       return;
     }
     this.#nowNs = timeNs;
@@ -202,13 +203,14 @@ export class RaftExplainer implements TraceExplainer {
         }
         return;
       case 'append':
+      case 'read':
       case 'start':
         return;
     }
   }
 
   #explainRestart({ name, durable }: NodeView, { boot, term, index, snapshot }: RecoveredTrace): void {
-    if (boot === 1) {
+    if (this.#context.isFirstMention(`start of ${name}`) && boot === 1) {
       // The first start is not a restart.
       return;
     }

@@ -1,346 +1,328 @@
-// A node's *trace* is a file with one line for each of its protocol events (trace.ts). One *step*
-// of the protocol may write several lines. A *boot* is one life of the node's process.
+// Checks the traces of any Raft implementation (docs/reference/raft-traces.md). A node's *trace* is
+// a file with one line for each of its protocol events. A *boot* is one life of its process.
 //
-// The monitor rebuilds each node's state as a `TracedNode`. It checks the rules about a single node
-// itself, and passes the facts on which all nodes must agree to `ProtocolHistory`.
+// The rules assume only this about the order of lines:
+//
+// - Clocks differ, and a killed node may lose its last lines. So a line is checked against earlier
+//   lines of the same trace. Across nodes, only facts that stay true forever are compared.
+// - A `receive` line comes before the message's effects, but perhaps long before. A `send` line
+//   comes after its causes, but perhaps long after. A rule allows for any state in between.
+//
+// This file passes each line to the rules about elections, terms, logs, commits and reads.
 
-import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
+import type { TraceChecker, TraceContext } from '../../system/observer.ts';
 import { ProtocolHistory } from '../facts.ts';
-import { checkAckInLog, checkAcknowledgedRetained, checkCommitQuorum, checkDurableLog } from '../invariants.ts';
-import type {
-  AppendTrace,
-  CommitTrace,
-  MessageTrace,
-  RecoveredTrace,
-  RoleTrace,
-  SnapshotTrace,
-  TracedEntry,
-  TracedMember,
-  TraceEvent,
-} from '../trace.ts';
-import { ResponseMonitor } from './response-monitor.ts';
-import { TracedLog } from './traced-log.ts';
+import type { InvalidLine } from '../parse-trace.ts';
+import type { AppendTrace, MessageTrace, RecoveredTrace, RoleTrace, TracedEntry, TraceEvent } from '../trace.ts';
+import { CommitRules } from './commit-rules.ts';
+import { Ballots, ElectionRules } from './election-rules.ts';
+import { LogRules } from './log-rules.ts';
+import { ReadRules } from './read-rules.ts';
+import { TermRules } from './term-rules.ts';
+import { TraceFindings } from './trace-findings.ts';
+import { type TracedCluster, TracedNode } from './traced-node.ts';
 
-/** Boots are numbered from 1, so no line matches a node with this one, and none is checked. */
-const suspendedBoot = 0;
+/** Detects violations of Raft's rules in the traces of all nodes. */
+export class TraceMonitor implements TraceChecker {
+  readonly incompleteNodes = new Set<string>();
+  readonly problems = new Map<string, string>();
+  readonly #onViolation: (violation: RuleViolation) => void;
+  readonly #context: TraceContext;
+  readonly #findings = new TraceFindings();
+  readonly #ballots = new Ballots();
+  readonly #cluster: TracedCluster;
+  readonly #monitors = new Map<string, NodeMonitor>();
 
-/** A node's state, reconstructed from its own trace. */
-interface TracedNode {
-  readonly name: string;
+  /** `finish` calls `onViolation`, at most once per rule. */
+  constructor(onViolation: (violation: RuleViolation) => void, context: TraceContext) {
+    this.#onViolation = onViolation;
+    this.#context = context;
+    this.#cluster = {
+      findings: this.#findings,
+      history: new ProtocolHistory<TracedEntry>(entryKind, (violation) => this.#findings.report(violation)),
+      defaultMembers: context.nodes.map((id) => ({ id, role: 'voter' })),
+      leaderLogs: new Map(),
+      commitIndexes: new Map(),
+    };
+    if (!context.mayReplaceNodes) {
+      this.#findings.note('members');
+    }
+  }
+
+  addEvent(event: TraceEvent | InvalidLine, timeNs: number): void {
+    const { nodes } = this.#context;
+    if (event.event === 'invalid') {
+      this.#rejectLine(event.node, `has a line with missing or wrong fields: ${event.line}`);
+      return;
+    }
+    const stranger = namesIn(event).find((name) => !nodes.includes(name));
+    if (stranger !== undefined) {
+      this.#rejectLine(event.node, `calls a node "${stranger}", but must use the run's names: ${nodes.join(', ')}`);
+      return;
+    }
+
+    this.#findings.timeNs = timeNs;
+    if (event.event !== 'read') {
+      // A read counts only once it has been checked.
+      this.#findings.note(event.event);
+    }
+    const monitor = this.#monitorOf(event.node);
+    if (event.event === 'recovered' && this.#mayHaveLostData(event)) {
+      monitor.forgetPromises();
+    }
+    if (!monitor.add(event)) {
+      this.markGap(event.node, true);
+    }
+    if (event.event === 'snapshot') {
+      // The history may forget the entries that no node has in its log any more.
+      this.#cluster.history.compact(Math.min(...Array.from(this.#monitors.values(), ({ node }) => node.log.start)));
+    }
+  }
+
   /**
-   * The node's current boot number, starting at 1. Set to 0 after a gap in the trace, which
-   * suspends checking until the node restarts.
+   * Suspends the checks of a node until its next restart. An unreadable line alone does not make
+   * the trace incomplete, because a killed node often leaves a partial line.
    */
-  boot: number;
-  term: number;
-  isLeader: boolean;
-  /**
-   * Whether the node has just been elected and its first entry as leader has not yet appeared in
-   * the trace.
-   */
-  hasUncheckedElection: boolean;
-  readonly log: TracedLog;
-  /**
-   * `members` is the membership before the latest step, and `newMembers` is the membership after
-   * it.
-   */
-  members: readonly TracedMember[];
-  newMembers: readonly TracedMember[];
-  durableIndex: number;
-  commitIndex: number;
-  /** For a leader, the last entry that each follower has acknowledged. */
-  readonly followerMatches: Map<string, number>;
-  /** The last vote that the node sent to another node. A vote is persisted before it is sent. */
-  vote: { readonly votedFor: string; readonly term: number } | null;
-  /**
-   * The last entry that the node acknowledged to a leader, in the most recent term in which it
-   * acknowledged any.
-   */
-  acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null;
+  markGap(name: string, isOmitted: boolean): void {
+    this.#monitorOf(name).isSuspended = true;
+    if (isOmitted) {
+      this.incompleteNodes.add(name);
+    }
+  }
+
+  finish(): void {
+    this.#ballots.check(this.#findings);
+    for (const violation of withCauseFirst(this.#findings.violations())) {
+      this.#onViolation(violation);
+    }
+  }
+
+  missingEvents(): ReadonlyMap<ProtocolRule, readonly string[]> {
+    return this.#findings.missingEvents(this.#context.nodes.length === 1);
+  }
+
+  #monitorOf(name: string): NodeMonitor {
+    return getOrCreate(this.#monitors, name, () => new NodeMonitor(new TracedNode(name, this.#cluster), this.#ballots));
+  }
+
+  /** Whether a fault, and not the node, may be to blame for what it lacks at its start. */
+  #mayHaveLostData({ node, term, index }: RecoveredTrace): boolean {
+    const { mayReplaceNodes, damagedNodes } = this.#context;
+    return damagedNodes.has(node) || (mayReplaceNodes && term === 0 && index === 0);
+  }
+
+  /** Treats an unusable line as a gap, and remembers the first such problem of each node. */
+  #rejectLine(node: string, problem: string): void {
+    getOrCreate(this.problems, node, () => problem);
+    this.markGap(node, true);
+  }
 }
 
-/**
- * Detects Raft rule violations in the nodes' traces.
- *
- * The traces cannot be merged into one exact timeline, because clocks differ and a killed node
- * loses its last lines. Each line is therefore checked against the earlier lines of the same trace.
- * Across nodes, only facts that stay true forever are compared, such as which node led a term.
- */
-export class TraceMonitor {
-  readonly #history: ProtocolHistory<TracedEntry>;
-  readonly #nodes = new Map<string, TracedNode>();
-  readonly #responses = new Map<string, ResponseMonitor>();
-  /** The nodes whose traces have gaps. */
-  readonly incompleteNodes = new Set<string>();
+/** Applies the lines of one trace to its node, and to the rules. */
+class NodeMonitor {
+  readonly node: TracedNode;
+  /** Whether the node's state is unknown until its next `recovered` line. */
+  isSuspended = false;
+  /** The boot of the last `recovered` line. Without one, the log is unknown. */
+  #boot: number | null = null;
+  readonly #ballots: Ballots;
+  #elections: ElectionRules;
+  #log: LogRules;
+  #commits: CommitRules;
+  readonly #terms: TermRules;
+  readonly #reads: ReadRules;
+  /** The messages that have arrived in a new boot before its `recovered` line. */
+  readonly #earlyMessages: MessageTrace[] = [];
 
-  /** Calls `onViolation` at most once per rule. */
-  constructor(onViolation: (rule: RuleViolation) => void) {
-    this.#history = new ProtocolHistory<TracedEntry>(entryKind, onViolation);
+  constructor(node: TracedNode, ballots: Ballots) {
+    this.node = node;
+    this.#ballots = ballots;
+    this.#elections = new ElectionRules(node, ballots);
+    this.#log = new LogRules(node);
+    this.#commits = new CommitRules(node);
+    this.#terms = new TermRules(node);
+    this.#reads = new ReadRules(node);
   }
 
-  /** Checks the next line of a node's trace. */
-  addEvent(event: TraceEvent): void {
-    const node = this.#nodes.get(event.node);
+  forgetPromises(): void {
+    this.#elections = new ElectionRules(this.node, this.#ballots);
+    this.#log = new LogRules(this.node);
+  }
+
+  /** Returns false if the line cannot be checked fully, because earlier ones are missing. */
+  add(event: TraceEvent): boolean {
+    if (event.event === 'start') {
+      this.#reads.hasLeases = event.hasLeases ?? true;
+      return true;
+    }
     if (event.event === 'recovered') {
-      this.#onRecovered(event, node);
-    } else if (node?.boot === event.boot) {
-      // Checking starts only after the `recovered` line, which describes the disk at startup.
-      this.#checkEvent(node, event);
-    } else if (event.event !== 'start') {
-      this.incompleteNodes.add(event.node);
+      this.#onRecovered(event);
+      return true;
     }
-    this.#checkResponses(event, node?.boot === event.boot ? node : undefined);
+    if (this.isSuspended || (this.#boot ?? event.boot) !== event.boot) {
+      return this.#addWithoutState(event);
+    }
+    this.#addElectionEvent(event);
+    return this.#boot === null || this.#addLogEvent(event);
   }
 
-  #checkResponses(event: TraceEvent, node: TracedNode | undefined): void {
-    const responses = this.#responses.get(event.node);
-    if (event.event === 'start' && event.hasLeases !== undefined) {
-      this.#responses.set(event.node, new ResponseMonitor({ hasLeases: event.hasLeases }));
+  /** Leaders and votes are facts even if the rest of the node's state is unknown. */
+  #addWithoutState(event: TraceEvent): boolean {
+    if (event.event === 'receive' && event.boot !== this.#boot) {
+      this.#earlyMessages.push(event);
+      return true;
+    }
+    if (event.event === 'role' && event.role === 'leader') {
+      this.#elections.onLeading(event.term);
+    } else if (event.event === 'send' && event.kind === 'vote' && event.granted === true) {
+      this.node.cluster.history.recordVote(this.node.name, event.to, event.term);
+    }
+    return false;
+  }
+
+  /** Applies the rules that need no log. */
+  #addElectionEvent(event: TraceEvent): void {
+    const { node } = this;
+    if (event.event === 'role') {
+      this.#onRole(event);
     } else if (event.event === 'receive') {
-      responses?.onReceive(event, node);
-    } else if (event.event === 'send' && responses !== undefined && node !== undefined) {
-      this.#history.check(responses.onSend(event, node));
+      this.#onReceive(event);
+    } else if (event.event === 'send') {
+      node.cluster.findings.noteMessage(event);
+      this.#terms.onSend(event);
+      this.#elections.onSend(event);
+      this.#reads.onSend(event);
+    } else if (event.event === 'members') {
+      this.#commits.beforeMembersChange();
+      node.members = event.members;
+      node.newMembers = event.members;
+    } else if (event.event === 'read' && event.index === null) {
+      this.#reads.onStart(`${event.id}`);
+    } else if (event.event === 'read' && event.index !== null) {
+      this.#reads.onServe(`${event.id}`, node.term, event.index, event.lease === true);
     }
   }
 
-  /**
-   * Suspends checking of a node until its next restart, because part of its trace is unusable. If
-   * `hasGap` is true, lines are missing, and the trace is marked as incomplete. Otherwise, one line
-   * was unreadable. That does not mark the trace, because a killed node often leaves a partial
-   * line.
-   */
-  markGap(name: string, hasGap: boolean): void {
-    this.#responses.delete(name);
-    if (hasGap) {
-      this.incompleteNodes.add(name);
+  #addLogEvent(event: TraceEvent): boolean {
+    if (event.event === 'append') {
+      return this.#onAppend(event);
     }
-    const node = this.#nodes.get(name);
-    if (node !== undefined) {
-      node.boot = suspendedBoot;
+    if (event.event === 'send') {
+      this.#log.onSend(event);
+    } else if (event.event === 'truncate') {
+      this.#log.onTruncate(event.index);
+    } else if (event.event === 'durable') {
+      this.#log.onDurable(event.index);
+    } else if (event.event === 'commit') {
+      this.#commits.onCommit(event, this.#log.durableIndex);
+      if (this.#commits.countsOwnCopy(event.commitIndex)) {
+        this.#log.onOwnCopyCounted(event.commitIndex);
+      }
+    } else if (event.event === 'snapshot') {
+      if (!event.installed) {
+        this.#commits.onOwnSnapshot(event.index);
+      }
+      this.#log.onSnapshot(event);
     }
+    return true;
   }
 
-  #checkEvent(node: TracedNode, event: TraceEvent): void {
-    switch (event.event) {
-      case 'role':
-        this.#onRoleChange(node, event);
-        return;
-      case 'append':
-        this.#onAppend(node, event);
-        return;
-      case 'truncate':
-        this.#onTruncate(node, event.index);
-        return;
-      case 'durable':
-        node.durableIndex = event.index;
-        return;
-      case 'commit':
-        this.#onCommit(node, event);
-        return;
-      case 'snapshot':
-        this.#onSnapshot(node, event);
-        return;
-      case 'members':
-        node.members = event.members;
-        node.newMembers = event.members;
-        return;
-      case 'send':
-        this.#onSend(node, event);
-        return;
-      case 'receive':
-        this.#onReceive(node, event);
-        return;
-      case 'start':
-      case 'recovered':
-      case 'drop':
-        return;
+  #onRecovered(event: RecoveredTrace): void {
+    const { node } = this;
+    this.#elections.onRestart(event);
+    this.#log.onRestart(event);
+    this.#terms.reset();
+    this.#commits = new CommitRules(node);
+    this.#boot = event.boot;
+    this.isSuspended = false;
+
+    node.role = 'follower';
+    node.term = event.term;
+    node.leader = node.highestTerm === event.term ? node.leader : null;
+    node.highestTerm = event.term;
+    node.commitIndex = node.log.start;
+    const members = event.configurations.at(-1)?.members;
+    if (members !== undefined) {
+      node.cluster.findings.note('members');
+      node.members = members;
     }
-  }
-
-  /**
-   * Records that a node has started, and checks its state against what it had persisted earlier.
-   */
-  #onRecovered(event: RecoveredTrace, before: TracedNode | undefined): void {
-    const { node: name, boot, term, votedFor, index, terms, configurations } = event;
-    const log = TracedLog.recovered(terms, index, before?.log ?? null);
-    const members = configurations.at(-1)?.members ?? [];
-    const node: TracedNode = {
-      name,
-      boot,
-      term,
-      log,
-      members,
-      newMembers: members,
-      isLeader: false,
-      hasUncheckedElection: false,
-      durableIndex: index,
-      commitIndex: log.start,
-      followerMatches: new Map(),
-      // What the node has promised to others still holds after a restart.
-      vote: before?.vote ?? null,
-      acknowledged: before?.acknowledged ?? null,
-    };
-    this.#nodes.set(name, node);
-
-    for (const { index: entryIndex, members: configured } of configurations) {
-      // The initial members are not in the log, and are traced with index 0.
-      if (entryIndex === 0) {
-        this.#history.recordInitialMembers(configured);
-      } else if (entryIndex > log.start) {
-        log.setEntry(entryIndex, { term: log.termAt(entryIndex) ?? 0, summary: 'configuration', members: configured });
+    node.newMembers = node.members;
+    for (const message of this.#earlyMessages.splice(0)) {
+      if (message.boot === event.boot) {
+        this.#onReceive(message);
       }
     }
-    for (let entryIndex = log.start + 1; entryIndex <= log.last; entryIndex++) {
-      this.#recordEntry(node, entryIndex);
-    }
+  }
 
-    if (before !== undefined) {
-      this.#checkRestart(before, node, votedFor);
+  #onRole(event: RoleTrace): void {
+    const { node } = this;
+    this.#terms.onRole(event);
+    node.role = event.role;
+    node.term = event.term;
+    if (event.term > node.highestTerm) {
+      node.highestTerm = event.term;
+      node.leader = null;
+    }
+    if (event.role === 'leader') {
+      this.#elections.onLeading(event.term);
     }
   }
 
-  #checkRestart(before: TracedNode, recovered: TracedNode, votedFor: string | null): void {
-    const { name, term, log } = recovered;
-    const { vote, acknowledged } = before;
-    if (vote !== null) {
-      this.#history.check(checkDurableVote(name, vote, { term, votedFor }));
-    }
-
-    // Skip the log comparison if the recovered log starts after the old commit index. The node then
-    // restarted from a leader's snapshot, which it had stored but not yet installed. That snapshot
-    // legitimately replaces the log.
-    if (log.start > before.commitIndex) {
+  #onReceive(message: MessageTrace): void {
+    const { node } = this;
+    const { kind, from, term } = message;
+    node.cluster.findings.noteMessage(message);
+    this.#terms.onReceive(message);
+    this.#elections.onReceive(message);
+    this.#commits.onReceive(message);
+    this.#reads.onReceive(message);
+    if (kind !== 'append-entries' && kind !== 'install-snapshot') {
       return;
     }
-
-    // Find the last entry that must have survived the restart. Entries that were durable and
-    // committed always must. Uncommitted entries count only if the node acknowledged them, or
-    // stored them as leader, in the term in which it restarts. After a term change, a new leader
-    // may have replaced them, and the trace lines showing this may be lost.
-    const acknowledgedTo = acknowledged?.term === term ? acknowledged.match : 0;
-    const storedAsLeader = before.isLeader && before.term === term ? before.durableIndex : 0;
-    const stored = Math.max(Math.min(before.durableIndex, before.commitIndex), acknowledgedTo, storedAsLeader);
-    this.#history.check(checkDurableLog(name, stored, before.log, log));
+    this.#log.onOffer(message);
+    if (term >= node.highestTerm) {
+      node.highestTerm = term;
+      node.leader = from;
+    }
   }
 
-  #onRoleChange(node: TracedNode, { role, term }: RoleTrace): void {
-    const isLeader = role === 'leader';
-    const wasLeaderOfTerm = node.isLeader && node.term === term;
-    if (!isLeader) {
-      node.hasUncheckedElection = false;
-    } else if (!wasLeaderOfTerm) {
-      node.hasUncheckedElection = true;
-    }
-    if (term !== node.term) {
-      node.followerMatches.clear();
-    }
-    node.isLeader = isLeader;
-    node.term = term;
-  }
-
-  #onAppend(node: TracedNode, { index, entries }: AppendTrace): void {
-    const { log, name, term } = node;
-    if (index !== log.last + 1) {
-      // The lines of earlier entries are missing.
-      this.incompleteNodes.add(name);
-      node.boot = suspendedBoot;
-      return;
+  #onAppend({ index, entries }: AppendTrace): boolean {
+    if (entries.length > 0 && !this.#log.continueAt(index)) {
+      return false;
     }
     for (const [offset, entry] of entries.entries()) {
-      log.append(entry);
-      node.newMembers = entry.members ?? node.newMembers;
-      this.#recordEntry(node, index + offset);
-    }
-
-    // Check an election here, at the new leader's first append, rather than at its `role` line.
-    // Both lines come from the same step, but only now does the trace show the leader's complete
-    // log.
-    if (!node.hasUncheckedElection) {
-      return;
-    }
-    node.hasUncheckedElection = false;
-    this.#history.recordElection(name, term, log);
-  }
-
-  #recordEntry({ name, log }: TracedNode, index: number): void {
-    const entry = log.get(index);
-    const previousTerm = log.termAt(index - 1);
-    if (entry !== undefined && previousTerm !== null) {
-      this.#history.recordEntry(name, index, entry, previousTerm);
-    }
-  }
-
-  #onTruncate({ name, log, term, acknowledged }: TracedNode, index: number): void {
-    if (acknowledged?.term === term && index < log.last) {
-      this.#history.check(checkAcknowledgedRetained(name, index, acknowledged));
-    }
-    log.truncate(index);
-  }
-
-  #onCommit(node: TracedNode, { commitIndex, term, position }: CommitTrace): void {
-    const { name, log, followerMatches, durableIndex, members, newMembers } = node;
-    // Check for a majority only if the entry is from the leader's own term, because a leader
-    // commits no other entries by counting replicas. If the entry is older, the node committed it
-    // as a follower and was elected later in the same step.
-    if (node.isLeader && log.termAt(commitIndex) === term && newMembers.length > 0) {
-      const replicas = [...followerMatches].filter(([, match]) => match >= commitIndex).map(([id]) => id);
-      if (durableIndex >= commitIndex) {
-        replicas.push(name);
-      }
-      this.#history.check(checkCommitQuorum(name, commitIndex, term, replicas, [members, newMembers]));
-    }
-
-    for (let index = Math.max(node.commitIndex, log.start) + 1; index <= commitIndex; index++) {
-      const entry = log.get(index);
-      if (entry !== undefined) {
-        this.#history.recordCommit(name, index, entry, term);
+      this.#log.onEntry(entry);
+      if (entry.members !== undefined) {
+        this.node.cluster.findings.note('configuration entry');
+        this.#commits.onConfigurationEntry(index + offset, entry.term);
+        this.node.newMembers = entry.members;
       }
     }
-    node.commitIndex = commitIndex;
-    this.#history.recordDelivery(name, commitIndex, position);
+    this.#elections.checkElection();
+    return true;
   }
+}
 
-  #onSnapshot(node: TracedNode, { index, installed, term, members, position }: SnapshotTrace): void {
-    const { log, name } = node;
-    if (installed) {
-      log.installSnapshot(index, term);
-      node.commitIndex = Math.max(node.commitIndex, index);
-    }
-    this.#history.recordSnapshot(name, index, term, members);
-    this.#history.recordDelivery(name, index, position);
-
-    if (index <= node.commitIndex) {
-      log.compact(index);
-    }
-    // The history may forget the entries that no node has in its log any more.
-    const logStarts = Array.from(this.#nodes.values(), (other) => other.log.start);
-    this.#history.compact(Math.min(...logStarts));
+/** Returns the names of nodes in an event that rules depend on. */
+function namesIn(event: TraceEvent): readonly string[] {
+  if (event.event === 'members') {
+    return event.members.map(({ id }) => id);
   }
-
-  #onReceive(node: TracedNode, { kind, term, from, index }: MessageTrace): void {
-    if (kind === 'append-accepted' && term === node.term) {
-      // Responses may arrive out of order, so keep the highest index. Index 0 is no entry.
-      const highestSoFar = node.followerMatches.get(from) ?? 0;
-      node.followerMatches.set(from, Math.max(highestSoFar, index ?? 0));
-    }
+  if (event.event === 'recovered') {
+    return [event.votedFor ?? event.node];
   }
+  return event.event === 'send' || event.event === 'receive' ? [event.from, event.to] : [];
+}
 
-  #onSend(node: TracedNode, { kind, term, to, index, granted }: MessageTrace): void {
-    const { name, log } = node;
-    if (kind === 'vote' && granted === true) {
-      this.#history.recordVote(name, to, term);
-      node.vote = { votedFor: to, term };
-    }
-
-    if (kind !== 'append-accepted' || term !== node.term) {
-      return;
-    }
-    const match = index ?? 0;
-    this.#history.check(checkAckInLog(name, to, match, log.last, term));
-    if (node.acknowledged?.term !== term || match > node.acknowledged.match) {
-      node.acknowledged = { leader: to, match, term };
-    }
-  }
+/** A wrong leader results from wrong votes in its term, even if the clocks put those later. */
+function withCauseFirst(violations: readonly RuleViolation[]): RuleViolation[] {
+  const [first] = violations;
+  const isWrongLeader = first?.rule === 'election-safety' || first?.rule === 'leader-completeness';
+  const isCause = ({ rule, term }: RuleViolation): boolean =>
+    isWrongLeader && term === first.term && ['one-vote', 'vote-majority', 'election-restriction'].includes(rule);
+  return violations.toSorted((a, b) => Number(isCause(b)) - Number(isCause(a)));
 }
 
 const entryKind = {

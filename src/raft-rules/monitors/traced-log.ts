@@ -1,6 +1,11 @@
 import type { LogView } from '../invariants.ts';
 import type { RecoveredTrace, TracedEntry } from '../trace.ts';
 
+/** Returns a log of which only the last entry is known. */
+export function logEndingAt(last: number, term: number): LogView {
+  return { start: last, last, termAt: (index) => (index === last ? term : null) };
+}
+
 /**
  * A node's log, reconstructed from its trace. The log begins after index `start`, which is covered
  * by a snapshot.
@@ -49,6 +54,29 @@ export class TracedLog implements LogView {
     return index === this.start ? this.#startTerm : (this.#entries.get(index)?.term ?? null);
   }
 
+  /** Returns a copy of the log's end. */
+  end(): LogView {
+    return logEndingAt(this.last, this.termAt(this.last) ?? 0);
+  }
+
+  /** Returns a view of the log as it would be after a truncation. */
+  upTo(last: number): LogView {
+    return { start: Math.min(this.start, last), last, termAt: (index) => (index > last ? null : this.termAt(index)) };
+  }
+
+  /** Returns a copy of a new leader's terms, followed by all entries that it may add in `term`. */
+  continuedIn(term: number): LogView {
+    const changes: { readonly index: number; readonly term: number | null }[] = [];
+    for (let index = this.start; index <= this.last; index++) {
+      if (this.termAt(index) !== changes.at(-1)?.term) {
+        changes.push({ index, term: this.termAt(index) });
+      }
+    }
+    changes.push({ index: this.last + 1, term });
+    const termAt = (index: number) => changes.findLast((change) => change.index <= index)?.term ?? null;
+    return { start: this.start, last: Number.POSITIVE_INFINITY, termAt };
+  }
+
   append(entry: TracedEntry): void {
     this.last++;
     this.#entries.set(this.last, entry);
@@ -68,10 +96,10 @@ export class TracedLog implements LogView {
 
   /**
    * Replaces the log up to `index` with a snapshot. Later entries are kept only if the log contains
-   * the snapshot's last entry.
+   * the snapshot's last entry, or starts after it.
    */
   installSnapshot(index: number, term: number): void {
-    if (this.termAt(index) === term) {
+    if (index < this.start || this.termAt(index) === term) {
       this.compact(index);
       return;
     }

@@ -59,7 +59,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const results = JSON.parse(stdout) as Results & { folder: string };
       expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
       expect(results.checkers['protocol']?.reason).toMatch(
-        /^the traces of 3 nodes show no violation of a Raft safety invariant/,
+        /^the traces of 3 nodes show no violation of election-safety, one-vote, election-restriction/,
       );
       expect(status).toBe(0);
       expect(results.faults.map(({ nemesis }) => nemesis)).toEqual(['partition', 'pause', 'kill']);

@@ -45,8 +45,8 @@ function testCorrectTraces(cases: readonly (typeof smallSpec)[], options: TestOp
     expect([...seen, ...violationsIn(traced)]).toEqual([]);
     const { valid, reason } = checkProtocol(traced);
     expect(valid).toBe(true);
-    expect(reason).toBe(
-      `the traces of ${plural(options.nodes.length, 'node')} show no violation of a Raft safety invariant`,
+    expect(reason).toContain(
+      `the traces of ${plural(options.nodes.length, 'node')} show no violation of election-safety`,
     );
   });
 }

@@ -60,7 +60,7 @@ describe('rules from status', () => {
       'in term 3, the commit index of n1 falls from 9 to 8 without a restart',
       [[[1, 'n1', 'follows', 3, 9]], [[3, 'n1', 'follows', 3, 8]]],
     ],
-    ['n1 had persisted term 3, but restarted in term 1', [[[3, 'n1', 'leads', 3]], [[10, 'n1', 'follows', 1, 0, 2]]]],
+    ['n1 had acted in term 3, but restarted in term 1', [[[3, 'n1', 'leads', 3]], [[10, 'n1', 'follows', 1, 0, 2]]]],
   ])('finds that %s', (sentence, phases) => {
     expect(sentencesOf(phases)).toEqual([sentence]);
   });
@@ -143,14 +143,9 @@ describe('traces of other systems', () => {
   it('name the rules that were not checked, and may end in a torn line', async () => {
     const result = await check({ n1: [role('leader', 1), role('leader', 1)], n2: [role('follower', 1), '{"ti'] });
     expect(result).toMatchObject({ valid: true, reason: 'the traces of 2 nodes show no violation of election-safety' });
-    expect(result.warnings).toEqual([expect.stringContaining('not checked in the traces: one-vote, durable-vote')]);
-  });
-
-  it('may have a commit index before the stale entries are replaced', async () => {
-    const append = (term: number) => ({ event: 'append', index: 1, entries: [{ term }] });
-    const commit = { event: 'commit', term: 2, commitIndex: 1 };
-    const n1 = [recovered, role('leader', 2), append(2), commit];
-    expect((await check({ n1, n2: [recovered, append(1), role('follower', 2), commit] })).valid).toBe(true);
+    expect(result.warnings).toEqual([
+      expect.stringContaining('not checked in the traces: one-vote, election-restriction'),
+    ]);
   });
 
   it('decide no rule from messages without their optional fields', async () => {

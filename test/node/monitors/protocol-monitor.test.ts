@@ -319,7 +319,7 @@ it('finds a node that acts on a message of an earlier term', () => {
   expect(violationsOf({ events: received(1) })).toEqual([]);
   expect(violationsOf({ events: received(2), change: { lastContactMs: 5 } })).toEqual([]);
   expect(violationsOf({ events: received(1), change: { lastContactMs: 5 } })).toEqual([
-    'n1 is in term 2, but acts on a commit message from n2 for term 1',
+    'n1 is in term 2, but acts on the commit message from n2 for term 1',
   ]);
 });
 

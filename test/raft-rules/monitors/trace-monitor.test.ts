@@ -11,7 +11,9 @@ import type { TraceEvent } from '../../../src/raft-rules/trace.ts';
 import { mutants } from '../../raft/protocol/mutants.ts';
 import { Player, type Schedule, schedules } from '../../raft/protocol/schedules.ts';
 import { scaled } from '../../support/scale.ts';
-import { violationsIn } from './violations.ts';
+import { threeNodes, violationsIn } from './violations.ts';
+
+const nodes = [...'abcdefg'];
 
 interface Found {
   /** The violations found by the simulation's monitor, which sees the nodes' states. */
@@ -34,8 +36,8 @@ class Traces {
     this.#boots.push({ node, events });
     const boot = this.#boots.filter((other) => other.node === node).length;
     const append = (line: string): void => {
-      const event = parseTraceLine(line);
-      if (event === null) {
+      const event = parseTraceLine(line, node);
+      if (event === null || event.event === 'invalid') {
         throw new Error(`no line of a trace: ${line}`);
       }
       events.push(event);
@@ -76,8 +78,8 @@ function played({ config, events: faults }: Schedule, random: Random, step?: Ste
   }
   return {
     seen: player.cluster.violations,
-    whole: violationsIn(traces.whole()),
-    real: violationsIn(traces.real(random)),
+    whole: violationsIn(traces.whole(), { nodes }),
+    real: violationsIn(traces.real(random), { nodes }),
   };
 }
 
@@ -126,12 +128,12 @@ it.each<[string, ProtocolRule, RegExp]>([
   [
     'a leader counts what it has not written',
     'durable-log',
-    /^\w had persisted entry \d+, but restarted without it: its log ends at \d+$/,
+    /^\w had confirmed entry \d+ as stored, but restarted without it: its log ends at \d+$/,
   ],
   [
     'a node forgets whom it has voted for',
     'durable-vote',
-    /^\w had persisted its vote for \w in term \d+, but restarted without it$/,
+    /^\w had cast its vote for \w in term \d+, but restarted without it$/,
   ],
 ])('reports the rule violated across a restart if %s', { tags: 'integration' }, (name, rule, sentence) => {
   const random = seededRandom(7);
@@ -146,91 +148,21 @@ it.each<[string, ProtocolRule, RegExp]>([
 });
 
 const line = { time: 0, node: 'n1', boot: 1 };
-const noop = { term: 1, summary: 'no-op' };
 const members = ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' }));
 const log = { index: 0, lastTerm: 0, snapshot: 0, terms: [[0, 0]], configurations: [{ index: 0, members }] } as const;
 const recovered: TraceEvent = { ...line, event: 'recovered', term: 1, votedFor: null, ...log };
-const accepted = { id: 'm1', kind: 'append-accepted', term: 1 } as const;
-
-it('reports a leader that commits an entry without a majority', () => {
-  const started: readonly TraceEvent[] = [
-    recovered,
-    { ...line, event: 'role', role: 'leader', term: 1, leader: 'n1' },
-    { ...line, event: 'append', index: 1, entries: [noop] },
-    { ...line, event: 'durable', index: 1 },
-  ];
-  const response: TraceEvent = { ...line, event: 'receive', from: 'n2', to: 'n1', ...accepted, index: 1 };
-  const commit: TraceEvent = { ...line, event: 'commit', term: 1, commitIndex: 1, position: 0 };
-  expect(violationsIn([...started, response, commit])).toEqual([]);
-  const sentence = 'n1 commits entry 1, which only n1 has stored: no majority of n1, n2 and n3';
-  expect(violationsIn([...started, commit])).toMatchObject([{ rule: 'commit-majority', sentence }]);
-});
-
-it('reports nodes that deliver different numbers of messages up to the same entry', () => {
-  const commit = { ...line, event: 'commit', term: 1, commitIndex: 5 } as const;
-  const first: readonly TraceEvent[] = [recovered, { ...commit, position: 3 }];
-  const second = (position: number): readonly TraceEvent[] =>
-    [recovered, { ...commit, position }].map((event) => ({ ...event, node: 'n2' }));
-  expect(violationsIn([...first, ...second(3)])).toEqual([]);
-  const sentence = 'n2 has delivered 4 messages up to entry 5, but n1 has delivered 3';
-  expect(violationsIn([...first, ...second(4)])).toMatchObject([{ rule: 'same-delivery', sentence }]);
-});
-
-it('reports a node that votes for two candidates', () => {
-  const vote = {
-    ...line,
-    event: 'send',
-    from: 'n1',
-    id: 'm1',
-    kind: 'vote',
-    term: 2,
-    index: null,
-    granted: true,
-  } as const;
-  const first: TraceEvent = { ...vote, to: 'n2' };
-  expect(violationsIn([recovered, first, first, { ...vote, to: 'n3', term: 3 }])).toEqual([]);
-  const sentence = 'n1 votes for n3 in term 2, but already voted for n2';
-  expect(violationsIn([recovered, first, { ...vote, to: 'n3' }])).toMatchObject([{ rule: 'one-vote', sentence }]);
-});
 
 it('reports gaps in traces, but not incomplete last lines of killed nodes', () => {
-  const monitor = new TraceMonitor(() => {});
+  const monitor = new TraceMonitor(() => {}, threeNodes);
   const step: TraceEvent = { ...line, event: 'durable', index: 0 };
-  monitor.addEvent(recovered);
+  monitor.addEvent(recovered, 0);
   monitor.markGap('n1', false);
-  monitor.addEvent({ ...recovered, boot: 2 });
+  monitor.addEvent({ ...recovered, boot: 2 }, 0);
   expect([...monitor.incompleteNodes]).toEqual([]);
   monitor.markGap('n1', false);
-  monitor.addEvent({ ...step, boot: 2 });
+  monitor.addEvent({ ...step, boot: 2 }, 0);
   expect([...monitor.incompleteNodes]).toEqual(['n1']);
   // The trace was cut off here because it is too long.
   monitor.markGap('n2', true);
   expect([...monitor.incompleteNodes]).toEqual(['n1', 'n2']);
-});
-
-it('reports a follower that acknowledges missing entries, or removes acknowledged ones', () => {
-  const append: TraceEvent = { ...line, event: 'append', index: 1, entries: [noop, noop] };
-  const response = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted } as const;
-  const started = [recovered, append, { ...response, index: 2 }];
-  expect(violationsIn(started)).toEqual([]);
-  expect(violationsIn([...started, { ...response, index: 3 }])).toMatchObject([
-    { rule: 'follower-progress', sentence: 'n1 acknowledges entry 3 to n2, but its log ends at 2' },
-  ]);
-  const truncate: TraceEvent = { ...line, event: 'truncate', index: 1 };
-  expect(violationsIn([...started, truncate])).toMatchObject([{ rule: 'log-matching' }]);
-  const laterTerm: TraceEvent = { ...line, event: 'role', role: 'follower', term: 2, leader: 'n3' };
-  expect(violationsIn([...started, laterTerm, truncate])).toEqual([]);
-});
-
-it('ignores a node after missing lines until it restarts', () => {
-  const events: RuleViolation[] = [];
-  const monitor = new TraceMonitor((violations) => events.push(violations));
-  const response: TraceEvent = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted, index: 1 };
-  monitor.addEvent(recovered);
-  monitor.markGap('n1', false);
-  monitor.addEvent(response);
-  expect(events).toEqual([]);
-  monitor.addEvent({ ...recovered, boot: 2 });
-  monitor.addEvent({ ...response, boot: 2 });
-  expect(events).toMatchObject([{ rule: 'follower-progress' }]);
 });

@@ -186,6 +186,7 @@ export class ProtocolCluster {
     if (write === null) {
       return;
     }
+    this.#traces.get(name)?.onDurable?.(write);
     member.effects.onDurable(write);
     this.event(name, { type: 'persisted', write });
   }

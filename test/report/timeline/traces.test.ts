@@ -26,11 +26,11 @@ describe('a line of a trace', () => {
     '{"time":"1","boot":1,"event":"start"}',
     '{"time":1,"boot":1,"event":"snapshot","index":1}',
     '{"time":1,"boot":1,"event":"members","members":[{"id":"n1"}]}',
-  ])('is rejected: %s', (line) => expect(parseTraceLine(line)).toBeNull());
+  ])('is rejected: %s', (line) => expect(parseTraceLine(line, 'n1')?.event ?? 'invalid').toBe('invalid'));
 
   it('may have unknown fields', () => {
     const line = '{"time":5,"node":"n1","boot":1,"event":"commit","term":2,"commitIndex":7,"position":0,"more":true}';
-    expect(parseTraceLine(line)).toMatchObject({ event: 'commit', commitIndex: 7 });
+    expect(parseTraceLine(line, 'n1')).toMatchObject({ event: 'commit', commitIndex: 7 });
   });
 });
 

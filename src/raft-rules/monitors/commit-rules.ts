@@ -1,0 +1,152 @@
+// Applies the rules about commitment to traces (sections 5.3 and 5.4.2 of the Raft paper).
+//
+// A commit index may be traced late, one entry at a time, or start again after a restart. So the
+// rules ask whether the node had the right to commit that far, not what made it do so just now.
+
+import {
+  checkCommitInLog,
+  checkCommitQuorum,
+  checkCommitTerm,
+  checkMatchesLeader,
+  checkSingleConfigChange,
+  checkSnapshotCommitted,
+  missingMajority,
+} from '../invariants.ts';
+import type { CommitTrace, MessageTrace } from '../trace.ts';
+import type { TracedNode } from './traced-node.ts';
+
+/** Checks what one node commits. */
+export class CommitRules {
+  readonly #node: TracedNode;
+  /** The last entry that each follower has acknowledged in `#matchTerm`. */
+  readonly #matches = new Map<string, number>();
+  #matchTerm = 0;
+  /** The node had the right to commit up to this index under an earlier configuration. */
+  #provenIndex = 0;
+  /** The last configuration entry that the node has appended as leader. */
+  #lastChange = { term: -1, index: 0 };
+
+  constructor(node: TracedNode) {
+    this.#node = node;
+  }
+
+  onReceive({ kind, from, term, index }: MessageTrace): void {
+    if (kind !== 'append-accepted' || term < this.#matchTerm || term > this.#node.term) {
+      return;
+    }
+    if (term > this.#matchTerm) {
+      this.#matchTerm = term;
+      this.#matches.clear();
+    }
+    // Responses may arrive out of order, so keep the highest index. Index 0 is no entry.
+    this.#matches.set(from, Math.max(this.#matches.get(from) ?? 0, index ?? 0));
+  }
+
+  beforeMembersChange(): void {
+    this.#provenIndex = this.#committableIndex();
+  }
+
+  /** Checks a configuration entry before its members take effect. */
+  onConfigurationEntry(index: number, entryTerm: number): void {
+    const { name, role, term, cluster } = this.#node;
+    this.beforeMembersChange();
+    if (role === 'leader' && entryTerm === term) {
+      const isOverlapping = this.#lastChange.term === term && this.#lastChange.index > this.#provenIndex;
+      cluster.findings.report(checkSingleConfigChange(name, term, isOverlapping ? 2 : 1));
+      this.#lastChange = { term, index };
+    }
+  }
+
+  onOwnSnapshot(index: number): void {
+    const { name, role, term, log, cluster } = this.#node;
+    if (role === 'leader' && log.termAt(index) === term) {
+      const violation = checkSnapshotCommitted(name, index, this.#committableIndex());
+      cluster.findings.report(violation, 'members', 'receive append-accepted');
+    }
+  }
+
+  onCommit({ commitIndex, term: tracedTerm, position }: CommitTrace, durableIndex: number): void {
+    const node = this.#node;
+    const { name, log } = node;
+    const { findings, history, commitIndexes } = node.cluster;
+    const term = Math.max(tracedTerm, node.term);
+    if (commitIndex > node.commitIndex) {
+      findings.report(checkCommitInLog(name, commitIndex, log.last));
+      const leader = node.currentLeader();
+      if (leader !== null) {
+        findings.report(checkMatchesLeader('commits', name, log, commitIndex, leader));
+      } else if (node.role === 'leader' && node.isIn(term)) {
+        this.#checkLeaderCommit(commitIndex, durableIndex);
+      }
+    }
+
+    for (let index = Math.max(node.commitIndex, log.start) + 1; index <= Math.min(commitIndex, log.last); index++) {
+      history.recordCommit(name, index, log.get(index)!, term);
+    }
+    node.commitIndex = Math.max(node.commitIndex, commitIndex);
+    commitIndexes.set(term, Math.max(commitIndexes.get(term) ?? 0, commitIndex));
+    if (position !== undefined) {
+      findings.note('position');
+      history.recordDelivery(name, commitIndex, position);
+    }
+  }
+
+  /** Whether the node, as leader, has a majority for this entry only with its own copy. */
+  countsOwnCopy(index: number): boolean {
+    const { role, term, log } = this.#node;
+    const isOwnEntry = role === 'leader' && log.termAt(index) === term && index > this.#provenIndex;
+    return isOwnEntry && !this.#isMajority(this.#followersWith(index));
+  }
+
+  #checkLeaderCommit(index: number, durableIndex: number): void {
+    const node = this.#node;
+    const { name, term, log, configurations } = node;
+    const { findings } = node.cluster;
+    const followers = this.#followersWith(index);
+    const replicas = [name, ...followers];
+    const entryTerm = log.termAt(index);
+    if (index <= this.#provenIndex || entryTerm === null) {
+      return;
+    }
+
+    if (entryTerm === term) {
+      const check = (nodes: readonly string[]) =>
+        node.withAssumedMembers(checkCommitQuorum(name, index, term, nodes, configurations, 'acknowledged'));
+      findings.report(check(replicas));
+      findings.report(durableIndex < index ? check(followers) : null, 'durable');
+      return;
+    }
+
+    // An entry that all voters have can never be replaced, whatever its term.
+    const isOnAllVoters = node.newMembers.every(({ id, role }) => role === 'learner' || replicas.includes(id));
+    if (isOnAllVoters || index <= this.#committableIndex()) {
+      return;
+    }
+    if (this.#isMajority(replicas)) {
+      findings.report(checkCommitTerm(name, term, index, entryTerm));
+    } else if (this.#matchTerm === term || log.termAt(log.last) === term) {
+      // The node has acted as leader, so this is no late line about what it learned as follower.
+      const violation = checkCommitQuorum(name, index, term, replicas, configurations, 'acknowledged');
+      findings.report(index > node.cluster.history.lastCommitted ? node.withAssumedMembers(violation) : null);
+    }
+  }
+
+  /** Returns the highest index that the node has committed, or may commit as leader. */
+  #committableIndex(): number {
+    const { name, role, term, log, commitIndex } = this.#node;
+    const candidates = role === 'leader' ? [log.last, ...this.#matches.values()] : [];
+    const committable = candidates.filter(
+      (index) => log.termAt(index) === term && this.#isMajority([name, ...this.#followersWith(index)]),
+    );
+    return Math.max(commitIndex, this.#provenIndex, ...committable);
+  }
+
+  #followersWith(index: number): string[] {
+    const matches = this.#matchTerm === this.#node.term ? [...this.#matches] : [];
+    return matches.filter(([id, match]) => match >= index && id !== this.#node.name).map(([id]) => id);
+  }
+
+  #isMajority(nodes: readonly string[]): boolean {
+    return missingMajority(this.#node.configurations, nodes) === null;
+  }
+}

@@ -1,0 +1,163 @@
+// Applies the rules about votes and elections to traces (sections 5.2 and 5.4.1 of the Raft paper).
+
+import { getOrCreate } from '../../base/multimap.ts';
+import { checkDurableVote } from '../../checker/protocol.ts';
+import { checkElectionRestriction, checkSingleVote, checkVoteQuorum, type LogView } from '../invariants.ts';
+import type { MessageTrace, RecoveredTrace } from '../trace.ts';
+import type { TraceFindings } from './trace-findings.ts';
+import { logEndingAt } from './traced-log.ts';
+import type { TracedNode } from './traced-node.ts';
+
+interface Vote {
+  readonly request: MessageTrace;
+  /** The ends of the voter's log when the request arrived, and when the vote was sent. */
+  readonly voterLogs: readonly LogView[];
+  readonly timeNs: number;
+}
+
+/** Compares the logs of voters and candidates. It waits for the end, because clocks differ. */
+export class Ballots {
+  readonly votes: Vote[] = [];
+  /** The ends of a candidate's log while it requested votes, keyed by its name and term. */
+  readonly candidateLogs = new Map<string, LogView[]>();
+
+  check(findings: TraceFindings): void {
+    for (const { request, voterLogs, timeNs } of this.votes) {
+      const { from, to, term, index, lastTerm } = request;
+      // The candidate's own trace comes first, because its request may misstate its log.
+      const claimed = index === null || lastTerm === undefined ? [] : [logEndingAt(index, lastTerm)];
+      const verdicts = (this.candidateLogs.get(`${from} ${term}`) ?? claimed).flatMap((candidateLog) =>
+        voterLogs.map((voterLog) => checkElectionRestriction(to, voterLog, from, candidateLog, term)),
+      );
+      const [first] = verdicts;
+      if (first && !verdicts.includes(null)) {
+        findings.report({ ...first, timeNs });
+      }
+    }
+  }
+}
+
+/** Checks the votes that one node casts and counts. */
+export class ElectionRules {
+  readonly #node: TracedNode;
+  readonly #ballots: Ballots;
+  /** The first request of each candidate and term, with the end of this node's log at that time. */
+  readonly #requests = new Map<string, { readonly request: MessageTrace; readonly log: LogView }>();
+  /** By term, the nodes whose votes have arrived. */
+  readonly #supporters = new Map<number, Set<string>>();
+  /** The latest term and vote on which other nodes rely. They must survive a restart. */
+  #promised: { readonly term: number; readonly votedFor: string | null } = { term: 0, votedFor: null };
+  /** The term of the last request for votes. A crash may undo a candidate's vote for itself. */
+  #candidacyTerm: number | null = null;
+  readonly #ledTerms = new Set<number>();
+  #uncheckedTerm: number | null = null;
+
+  constructor(node: TracedNode, ballots: Ballots) {
+    this.#node = node;
+    this.#ballots = ballots;
+  }
+
+  onRestart({ term, votedFor }: RecoveredTrace): void {
+    const { name, leader, highestTerm, cluster } = this.#node;
+    // Some implementations replace a vote for the loser by one for the elected leader.
+    const isForLeader = votedFor !== null && votedFor === leader && highestTerm === term;
+    const recovered = { term, votedFor: isForLeader ? this.#promised.votedFor : votedFor };
+    cluster.findings.report(checkDurableVote(name, this.#promised, recovered));
+    this.#candidacyTerm = null;
+    this.#uncheckedTerm = null;
+    this.#requests.clear();
+  }
+
+  /** Notes that the node acts as the leader of `term`, by its role or by sending entries. */
+  onLeading(term: number): void {
+    if (!this.#ledTerms.has(term)) {
+      this.#ledTerms.add(term);
+      this.#uncheckedTerm = term;
+      this.#node.cluster.history.recordLeader(this.#node.name, term);
+    }
+  }
+
+  /**
+   * Checks a new leader at its first action. That is later than its `role` line, after which the
+   * same step may still trace changes to the log and the members.
+   */
+  checkElection(): void {
+    const node = this.#node;
+    const term = this.#uncheckedTerm;
+    if (term === null) {
+      return;
+    }
+    this.#uncheckedTerm = null;
+    const { name, log, cluster } = node;
+    const voters = [...new Set([name, ...(this.#supporters.get(term) ?? [])])];
+    if (node.term <= term) {
+      const violation = checkVoteQuorum(name, term, voters, node.configurations, 'delivered');
+      cluster.findings.report(node.withAssumedMembers(violation));
+    }
+    if (node.role === 'leader' && node.term === term) {
+      cluster.history.checkLeaderLog(name, term, log);
+      cluster.leaderLogs.set(`${name} ${term}`, log.continuedIn(term));
+    }
+  }
+
+  onReceive(message: MessageTrace): void {
+    const { kind, from, term, granted } = message;
+    if (kind === 'request-vote') {
+      getOrCreate(this.#requests, `${from} ${term}`, () => ({ request: message, log: this.#node.log.end() }));
+    } else if (kind === 'vote' && granted === true) {
+      getOrCreate(this.#supporters, term, () => new Set()).add(from);
+    }
+  }
+
+  onSend({ kind, to, term, index, granted }: MessageTrace): void {
+    if (kind === 'request-vote') {
+      this.#onCandidacy(term);
+    } else if (kind === 'vote' && granted === true) {
+      this.#onVote(to, term);
+    } else if (kind === 'append-entries') {
+      this.onLeading(term);
+      this.checkElection();
+      this.#promise(term, this.#isVoter() ? this.#node.name : null);
+    } else if (kind === 'append-accepted' && (index ?? 0) > this.#node.commitIndex) {
+      this.#promise(term, null);
+    }
+  }
+
+  #onCandidacy(term: number): void {
+    const node = this.#node;
+    if (node.role === 'candidate' && node.term === term) {
+      getOrCreate(this.#ballots.candidateLogs, `${node.name} ${term}`, () => []).push(node.log.end());
+    }
+    if (this.#isVoter()) {
+      this.#candidacyTerm = term;
+      const earlier = this.#promised.term === term ? this.#promised.votedFor : null;
+      node.cluster.findings.report(checkSingleVote(node.name, term, node.name, earlier));
+    }
+  }
+
+  #onVote(candidate: string, term: number): void {
+    const { name, log, cluster } = this.#node;
+    if (this.#candidacyTerm === term) {
+      cluster.history.recordVote(name, name, term);
+    }
+    cluster.history.recordVote(name, candidate, term);
+    this.#promise(term, candidate);
+
+    // A node may repeat its vote after the winner has extended its log.
+    const asked = this.#requests.get(`${candidate} ${term}`);
+    if (asked !== undefined && (asked.log.termAt(asked.log.last) ?? 0) < term) {
+      const voterLogs = [asked.log, log.end()];
+      this.#ballots.votes.push({ request: asked.request, voterLogs, timeNs: cluster.findings.timeNs });
+    }
+  }
+
+  #promise(term: number, votedFor: string | null): void {
+    if (term > this.#promised.term || (term === this.#promised.term && this.#promised.votedFor === null)) {
+      this.#promised = { term, votedFor };
+    }
+  }
+
+  #isVoter(): boolean {
+    return this.#node.members.some(({ id, role }) => id === this.#node.name && role !== 'learner');
+  }
+}

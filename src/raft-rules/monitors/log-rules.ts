@@ -1,0 +1,209 @@
+// Follows a node's log through its trace, and applies the rules about what it acknowledges, removes
+// and recovers (sections 5.3 and 7 of the Raft paper).
+
+import {
+  checkAckDurable,
+  checkAckInLog,
+  checkAcknowledgedRetained,
+  checkAckOffered,
+  checkCommittedRetained,
+  checkDurableLog,
+  checkLeaderAppendOnly,
+  checkMatchesLeader,
+  checkTruncation,
+} from '../invariants.ts';
+import type { MessageTrace, RecoveredTrace, SnapshotTrace, TracedEntry } from '../trace.ts';
+import { TracedLog } from './traced-log.ts';
+import type { TracedNode } from './traced-node.ts';
+
+/** Keeps one node's log up to date, and checks each change to it. */
+export class LogRules {
+  /** The last entry that the node has recovered or traced as `durable`. */
+  durableIndex = 0;
+  readonly #node: TracedNode;
+  /** The last entry that the node has called durable or acknowledged since its start. */
+  #storedIndex = 0;
+  /** The last entry for whose commit the node has counted its own copy since its start. */
+  #countedIndex = 0;
+  /** The highest acknowledgement of the latest term that has one. It outlives a restart. */
+  #acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null = null;
+  /** By term, the highest index that its leader has sent, or has compared with this node's log. */
+  readonly #offered = new Map<number, number>();
+  /** The latest term in which the node has responded, so it is done with earlier leaders. */
+  #respondedTerm = 0;
+  /** A snapshot that the node has installed since its last append. */
+  #installed: SnapshotTrace | null = null;
+
+  constructor(node: TracedNode) {
+    this.#node = node;
+  }
+
+  /** Replaces the log. The node's other fields must still have their values from before. */
+  onRestart({ term, index, terms, configurations }: RecoveredTrace): void {
+    const node = this.#node;
+    const log = TracedLog.recovered(terms, index, node.log);
+    // A log that starts after the old commit index comes from a leader's snapshot, which the node
+    // had stored but not yet installed. That snapshot legitimately replaces the log.
+    if (log.start <= node.commitIndex) {
+      this.#checkRecovered(log, term);
+    }
+    node.log = log;
+    this.durableIndex = index;
+    this.#storedIndex = 0;
+    this.#countedIndex = 0;
+    this.#installed = null;
+
+    for (const { index: entryIndex, members } of configurations) {
+      // The initial members are not in the log, and are traced with index 0.
+      if (entryIndex === 0) {
+        node.cluster.history.recordInitialMembers(members);
+      } else if (entryIndex > log.start) {
+        log.setEntry(entryIndex, { term: log.termAt(entryIndex) ?? 0, summary: 'configuration', members });
+      }
+    }
+    for (let entryIndex = log.start + 1; entryIndex <= log.last; entryIndex++) {
+      this.#recordEntry(entryIndex);
+    }
+  }
+
+  /**
+   * Stored entries must survive if they are committed, or if the node restarts in no later term.
+   * Otherwise a new leader may have replaced them, and the lines that show it may be lost.
+   */
+  #checkRecovered(recovered: TracedLog, recoveredTerm: number): void {
+    const { name, role, term, log, commitIndex, cluster } = this.#node;
+    const acknowledged = this.#acknowledged && this.#acknowledged.term >= recoveredTerm ? this.#acknowledged.match : 0;
+    const isStillOwnLog = role === 'leader' && term >= recoveredTerm;
+    const stored = isStillOwnLog ? this.#storedIndex : Math.min(this.#storedIndex, commitIndex);
+    cluster.findings.report(checkDurableLog(name, Math.max(acknowledged, stored), log, recovered));
+    const lostOwnCopy = checkDurableLog(name, this.#countedIndex, log, recovered);
+    cluster.findings.report(lostOwnCopy, 'members', 'receive append-accepted');
+  }
+
+  /** Returns whether the log can continue at `index`. If not, some lines are missing. */
+  continueAt(index: number): boolean {
+    const node = this.#node;
+    const installed = this.#installed;
+    this.#installed = null;
+    // This shows that the node has discarded its whole log for the snapshot.
+    if (installed?.index === index - 1 && index <= node.log.last) {
+      this.onTruncate(installed.index);
+      node.log = new TracedLog(installed.index, installed.term);
+    }
+    node.cluster.findings.needsSnapshots ||= index > node.log.last + 1;
+    return index === node.log.last + 1;
+  }
+
+  onEntry(entry: TracedEntry): void {
+    this.#node.log.append(entry);
+    this.#recordEntry(this.#node.log.last);
+  }
+
+  #recordEntry(index: number): void {
+    const { name, log, cluster } = this.#node;
+    const entry = log.get(index);
+    const previousTerm = log.termAt(index - 1);
+    if (entry !== undefined && previousTerm !== null) {
+      cluster.history.recordEntry(name, index, entry, previousTerm);
+    }
+  }
+
+  onTruncate(index: number): void {
+    const node = this.#node;
+    const { name, term, log } = node;
+    const { findings } = node.cluster;
+    if (index >= log.last) {
+      return;
+    }
+    const after = log.upTo(index);
+    if (this.#acknowledged !== null && node.isIn(this.#acknowledged.term)) {
+      findings.report(checkAcknowledgedRetained(name, index, this.#acknowledged));
+    }
+    // A node may discard its whole log for a snapshot, even without a conflict.
+    const leader = this.#respondedTerm === term && index > log.start ? node.currentLeader() : null;
+    if (leader !== null && leader.log.termAt(index + 1) === log.termAt(index + 1)) {
+      findings.report(checkTruncation(name, term, log, after));
+    }
+    if (node.role === 'leader' && node.isIn(term) && node.cluster.leaderLogs.has(`${name} ${term}`)) {
+      findings.report(checkLeaderAppendOnly(name, term, log, after));
+    }
+    findings.report(checkCommittedRetained(name, node.commitIndex, log, after));
+
+    log.truncate(index);
+    this.durableIndex = Math.min(this.durableIndex, index);
+    this.#storedIndex = Math.min(this.#storedIndex, index);
+  }
+
+  onDurable(index: number): void {
+    this.durableIndex = Math.max(this.durableIndex, index);
+    this.#storedIndex = Math.max(this.#storedIndex, Math.min(index, this.#node.log.last));
+  }
+
+  onOwnCopyCounted(index: number): void {
+    this.#countedIndex = index;
+  }
+
+  onSnapshot(snapshot: SnapshotTrace): void {
+    const { index, installed, term, members, position } = snapshot;
+    const node = this.#node;
+    const { name, log, cluster } = node;
+    if (installed) {
+      if (index >= log.start && log.termAt(index) !== term) {
+        this.durableIndex = Math.min(this.durableIndex, index);
+        this.#storedIndex = Math.min(this.#storedIndex, node.commitIndex);
+      }
+      log.installSnapshot(index, term);
+      node.commitIndex = Math.max(node.commitIndex, index);
+      this.#installed = snapshot;
+    }
+    cluster.history.recordSnapshot(name, index, term, members);
+    if (position !== undefined) {
+      cluster.history.recordDelivery(name, index, position);
+    }
+    if (index <= node.commitIndex) {
+      log.compact(index);
+    }
+  }
+
+  /** Notes that a leader has sent entries or a snapshot. */
+  onOffer({ term, index }: MessageTrace): void {
+    this.#offered.set(term, Math.max(index ?? 0, this.#offered.get(term) ?? 0));
+  }
+
+  onSend({ kind, to, term, index }: MessageTrace): void {
+    if (kind === 'vote' || kind === 'append-accepted' || kind === 'append-rejected') {
+      this.#respondedTerm = Math.max(this.#respondedTerm, term);
+    }
+    if (kind === 'append-accepted' && index !== null) {
+      this.#onAcknowledge(to, term, index);
+    }
+  }
+
+  #onAcknowledge(to: string, term: number, match: number): void {
+    const node = this.#node;
+    const { name, log, commitIndex } = node;
+    const { findings } = node.cluster;
+    // A later leader may have changed the log while this response waited to be sent.
+    if (!node.isIn(term)) {
+      return;
+    }
+    findings.report(checkAckInLog(name, to, match, log.last, term));
+    const leader = node.currentLeader();
+    if (leader?.name === to) {
+      findings.report(checkMatchesLeader('acknowledges', name, log, match, leader));
+    }
+    // Committed entries and those of the leader's own term match without a comparison.
+    if (match > commitIndex && log.termAt(match) !== term) {
+      const offered = Math.max(commitIndex, this.#offered.get(term) ?? 0);
+      findings.report(checkAckOffered(name, to, match, offered, term), 'commit', 'receive append-entries');
+    }
+    if (match > commitIndex) {
+      findings.report(checkAckDurable(name, to, match, Math.max(this.durableIndex, log.start)), 'commit', 'durable');
+    }
+
+    this.#storedIndex = Math.max(this.#storedIndex, match);
+    if (this.#acknowledged?.term !== term || match > this.#acknowledged.match) {
+      this.#acknowledged = { leader: to, match, term };
+    }
+  }
+}

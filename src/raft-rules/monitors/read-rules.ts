@@ -1,0 +1,74 @@
+// Applies the rules about linearizable reads to traces (section 8 of the Raft paper). They find a
+// read that could have been stale, even if it was not in this run.
+
+import { getOrCreate } from '../../base/multimap.ts';
+import { checkReadIndex, checkReadQuorum } from '../guarantees.ts';
+import type { MessageTrace, TracedMember } from '../trace.ts';
+import type { TracedNode } from './traced-node.ts';
+
+interface PendingRead {
+  /** The number of messages that the node had sent when the read arrived. */
+  readonly sentCount: number;
+  readonly members: readonly TracedMember[];
+}
+
+/** These messages concern clients' requests, and confirm nobody's leadership. */
+const clientKinds = ['forward', 'forward-responses', 'forward-read', 'read-index'];
+
+/** Checks the reads that one node serves as leader, for its own clients or for its followers. */
+export class ReadRules {
+  /** Whether forwarded reads may be served under a lease. They may, unless `start` denies it. */
+  hasLeases = true;
+  readonly #node: TracedNode;
+  readonly #reads = new Map<string, PendingRead>();
+  #sentCount = 0;
+  /** By follower, the number of the last message to it, and of the last before its response. */
+  readonly #asked = new Map<string, number>();
+  readonly #answered = new Map<string, number>();
+
+  constructor(node: TracedNode) {
+    this.#node = node;
+  }
+
+  onReceive({ kind, from, requestId }: MessageTrace): void {
+    if (kind === 'forward-read') {
+      this.onStart(`${from} ${requestId}`);
+    } else if (!clientKinds.includes(kind)) {
+      this.#answered.set(from, this.#asked.get(from) ?? 0);
+    }
+  }
+
+  onSend({ kind, to, term, index, requestId }: MessageTrace): void {
+    if (kind === 'read-index' && index !== null && requestId !== undefined) {
+      this.onServe(`${to} ${requestId}`, term, index, this.hasLeases);
+    } else if (!clientKinds.includes(kind)) {
+      this.#asked.set(to, ++this.#sentCount);
+    }
+  }
+
+  onStart(id: string): void {
+    getOrCreate(this.#reads, id, () => ({ sentCount: this.#sentCount, members: this.#node.members }));
+  }
+
+  onServe(id: string, term: number, index: number, hasLease: boolean): void {
+    const node = this.#node;
+    const { name, members, cluster } = node;
+    const read = this.#reads.get(id);
+    this.#reads.delete(id);
+    if (read === undefined || node.role !== 'leader' || node.term !== term) {
+      return;
+    }
+    cluster.findings.note('read');
+    for (const [earlierTerm, commitIndex] of cluster.commitIndexes) {
+      if (earlierTerm < term) {
+        cluster.findings.report(checkReadIndex(name, term, index, { term: earlierTerm, index: commitIndex }));
+      }
+    }
+
+    // If the members have changed meanwhile, it is unknown whose majority was needed.
+    if (!hasLease && read.members === members) {
+      const responders = [...this.#answered].filter(([, count]) => count > read.sentCount).map(([peer]) => peer);
+      cluster.findings.report(node.withAssumedMembers(checkReadQuorum(name, term, [name, ...responders], [members])));
+    }
+  }
+}

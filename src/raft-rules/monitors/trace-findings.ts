@@ -1,0 +1,96 @@
+// A system may trace only some kinds of events, and which ones is known only after the last line.
+// So a violation is held back until then, and counts only if the traces have all kinds of events
+// that it relies on. A missing acknowledgement proves nothing if no acknowledgement is ever traced.
+
+import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
+import type { Verdict } from '../invariants.ts';
+import type { MessageTrace, TraceEvent } from '../trace.ts';
+
+/** An event, a direction with a kind of message, or a field that only some systems trace. */
+type Evidence = TraceEvent['event'] | `${MessageTrace['event']} ${string}` | 'position' | 'configuration entry';
+
+/** These events show a node's log. */
+const logEvents: readonly Evidence[] = ['recovered', 'role', 'append'];
+
+/** The rules that traces can decide, with the events that each needs. */
+const requiredEvents = new Map<ProtocolRule, readonly Evidence[]>([
+  ['election-safety', ['role']],
+  ['one-vote', ['send vote']],
+  ['election-restriction', [...logEvents, 'receive request-vote', 'send vote']],
+  ['vote-majority', ['role', 'members', 'receive vote']],
+  ['leader-append-only', logEvents],
+  ['leader-completeness', [...logEvents, 'commit']],
+  ['log-matching', logEvents],
+  ['commit-majority', [...logEvents, 'commit', 'members', 'receive append-accepted']],
+  ['commit-term', [...logEvents, 'commit', 'members', 'receive append-accepted']],
+  ['state-machine-safety', [...logEvents, 'commit']],
+  ['follower-progress', [...logEvents, 'send append-accepted']],
+  ['durable-vote', ['recovered', 'send vote']],
+  ['durable-log', [...logEvents, 'send append-accepted']],
+  ['current-term', ['role', 'send', 'receive']],
+  ['snapshot', [...logEvents, 'commit', 'snapshot']],
+  ['one-change', [...logEvents, 'commit', 'members', 'receive append-accepted', 'configuration entry']],
+  ['fresh-read', [...logEvents, 'commit', 'read']],
+  ['current-leader', ['role', 'members', 'send', 'receive', 'read']],
+  ['same-delivery', ['recovered', 'position']],
+]);
+
+/** Many runs have none of these. The verdict then does not mention their rules. */
+const optionalFeatures: readonly Evidence[] = ['snapshot', 'configuration entry', 'read', 'position'];
+
+/** Collects violations, and the kinds of events that any node has traced. */
+export class TraceFindings {
+  /** The time of the line that is being checked. */
+  timeNs = 0;
+  /** Whether some node may have installed a snapshot, without which its log cannot be followed. */
+  needsSnapshots = false;
+  readonly #seen = new Set<Evidence>();
+  readonly #held = new Map<string, { readonly violation: RuleViolation; readonly needs: readonly Evidence[] }>();
+
+  note(evidence: Evidence): void {
+    this.#seen.add(evidence);
+  }
+
+  noteMessage({ event, kind, granted, index }: MessageTrace): void {
+    // A message without its decisive field can be drawn, but decides nothing.
+    const isComplete = kind === 'vote' ? typeof granted === 'boolean' : index !== null || kind === 'request-vote';
+    if (isComplete) {
+      this.note(`${event} ${kind}`);
+    }
+    this.needsSnapshots ||= kind === 'install-snapshot';
+  }
+
+  /** `needs` are the events that this violation relies on, besides those of its rule. */
+  report(violation: Verdict, ...needs: readonly Evidence[]): void {
+    if (violation === null) {
+      return;
+    }
+    const key = `${violation.rule} ${needs}`;
+    if (!this.#held.has(key)) {
+      const allNeeds = [...(requiredEvents.get(violation.rule) ?? []), ...needs];
+      this.#held.set(key, { violation: { timeNs: this.timeNs, ...violation }, needs: allNeeds });
+    }
+  }
+
+  /** Returns the first proven violation of each rule, in order of time. */
+  violations(): RuleViolation[] {
+    return [...this.#held.values()]
+      .filter(({ needs }) => this.#missing(needs).length === 0)
+      .map(({ violation }) => violation)
+      .sort((a, b) => (a.timeNs ?? 0) - (b.timeNs ?? 0))
+      .filter(({ rule }, index, all) => all.findIndex((other) => other.rule === rule) === index);
+  }
+
+  /** A single node sends no messages, so the rules about them do not apply to it. */
+  missingEvents(isSingleNode: boolean): ReadonlyMap<ProtocolRule, readonly string[]> {
+    const isInapplicable = (need: Evidence) =>
+      !this.#seen.has(need) && (optionalFeatures.includes(need) || (isSingleNode && /^(send|receive)/.test(need)));
+    const applicable = [...requiredEvents].filter(([, needs]) => !needs.some(isInapplicable));
+    return new Map(applicable.map(([rule, needs]) => [rule, this.#missing(needs)]));
+  }
+
+  #missing(needs: readonly Evidence[]): Evidence[] {
+    const all: readonly Evidence[] = this.needsSnapshots && needs.includes('append') ? [...needs, 'snapshot'] : needs;
+    return all.filter((need) => !this.#seen.has(need));
+  }
+}

@@ -1,0 +1,270 @@
+// Each mistake is paired with the closest behaviour that Raft allows.
+
+import { describe, expect, it } from 'vitest';
+import { parseTraceLine } from '../../../src/raft-rules/parse-trace.ts';
+import type { TraceContext } from '../../../src/system/observer.ts';
+import { violationsIn } from './violations.ts';
+
+type Line = { readonly event: string; readonly node?: string };
+
+const role = (name: string, term: number) => ({ event: 'role', role: name, term });
+const append = (index: number, ...terms: number[]) => ({
+  event: 'append',
+  index,
+  entries: terms.map((term) => ({ term })),
+});
+const truncate = (index: number) => ({ event: 'truncate', index });
+const durable = (index: number) => ({ event: 'durable', index });
+const commit = (commitIndex: number, position?: number) => ({ event: 'commit', commitIndex, term: 3, position });
+const snapshot = (index: number, term: number, installed: boolean) => ({ event: 'snapshot', index, term, installed });
+const read = (index?: number, lease?: boolean) => ({ event: 'read', id: 7, index, lease });
+const send = (to: string, kind: string, term: number, fields = {}) => ({ event: 'send', to, kind, term, ...fields });
+const receive = (from: string, kind: string, term: number, fields = {}) => ({
+  event: 'receive',
+  from,
+  kind,
+  term,
+  ...fields,
+});
+const on = (node: string, ...lines: Line[]) => lines.map((line) => ({ ...line, node }));
+const granted = { granted: true };
+const voters = (...ids: string[]) => ids.map((id) => ({ id, role: 'voter' }));
+
+/** The log has `index` entries, all of term 1. */
+function recovered(term: number, index: number, votedFor: string | null = null) {
+  return { event: 'recovered', term, votedFor, index, terms: [0, 1].map((each) => [each, each]) };
+}
+
+/** Lines are from n1 unless they say otherwise, and 100 ms apart. */
+function check(lines: readonly Line[], context: Partial<TraceContext> = {}): string[] {
+  const events = lines.map(
+    (line, index) => parseTraceLine(JSON.stringify({ time: index * 1e8, ...line }), line.node ?? 'n1')!,
+  );
+  return violationsIn(events, context).map(({ rule, sentence }) => `${rule}: ${sentence}`);
+}
+
+const candidate = [recovered(2, 5), role('candidate', 3), send('n3', 'request-vote', 3)];
+const heartbeat = send('n3', 'append-entries', 3, { index: 5 });
+const leader = [...candidate, receive('n3', 'vote', 3, granted), role('leader', 3), heartbeat];
+const ackFrom = (node: string, index: number, term = 3) => receive(node, 'append-accepted', term, { index });
+const ack = (index?: number) => send('n2', 'append-accepted', 3, { index });
+const offer = (index: number, term = 3) => receive('n2', 'append-entries', term, { index });
+/** n1 follows n2, which lacks its entries 6 and 7. */
+const follower = [...on('n2', ...leader), recovered(2, 7), offer(3), role('follower', 3), commit(1), ack(3)];
+const vote = (fields = {}) => [
+  receive('n2', 'request-vote', 3, fields),
+  role('follower', 3),
+  send('n2', 'vote', 3, granted),
+];
+const rejections = (count: number) =>
+  Array.from({ length: count }, () => [receive('n3', 'append-rejected', 4), heartbeat]).flat();
+const change = (index: number) => ({ event: 'append', index, entries: [{ term: 3, members: voters('n1', 'n3') }] });
+const forwarded = receive('n2', 'forward-read', 3, { requestId: 7 });
+const readIndex = send('n2', 'read-index', 3, { requestId: 7, index: 5 });
+const start = { event: 'start', hasLeases: false };
+const alone = { event: 'members', members: voters('n1') };
+
+describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
+  [
+    'votes for a shorter log',
+    {
+      before: on('n2', ...candidate),
+      wrong: [recovered(2, 5), append(6, 1), ...vote()],
+      allowed: [[recovered(2, 5), ...vote(), append(6, 3), ...vote()]],
+    },
+  ],
+  [
+    'votes for an older log',
+    {
+      before: [recovered(2, 5), append(6, 2)],
+      wrong: vote({ index: 9, lastTerm: 1 }),
+      allowed: [vote({ index: 6, lastTerm: 2 }), vote()],
+    },
+  ],
+  ['votes for a rival', { before: candidate, wrong: vote(), allowed: [[recovered(3, 5), ...vote()]] }],
+  ['votes twice', { before: vote(), wrong: [send('n3', 'vote', 3, granted)], allowed: [vote()] }],
+  [
+    'forgets its vote',
+    {
+      before: [recovered(2, 5), ...vote()],
+      wrong: [recovered(3, 5)],
+      allowed: [[recovered(3, 5, 'n2')], [recovered(4, 5)]],
+    },
+  ],
+  [
+    'counts a stale vote',
+    {
+      before: candidate,
+      wrong: [receive('n3', 'vote', 2, granted), role('leader', 3), heartbeat],
+      allowed: [
+        [role('leader', 3), heartbeat],
+        [receive('n3', 'vote', 2, granted), alone, role('leader', 3), heartbeat],
+      ],
+    },
+  ],
+  [
+    'commits an entry of an earlier term',
+    {
+      before: [...leader, append(6, 3), ackFrom('n2', 5)],
+      wrong: [commit(5)],
+      allowed: [
+        [ackFrom('n3', 5), commit(5)],
+        [ackFrom('n2', 6), commit(5), commit(6)],
+      ],
+    },
+  ],
+  [
+    'counts a stale acknowledgement',
+    {
+      before: [...leader, append(6, 3)],
+      wrong: [ackFrom('n2', 6, 1), commit(6)],
+      allowed: [[ackFrom('n2', 6), ackFrom('n2', 5), commit(6)], [commit(6)]],
+    },
+  ],
+  [
+    'counts its own unsynced copy',
+    {
+      before: [...leader, durable(5), append(6, 3), ackFrom('n2', 6)],
+      wrong: [commit(6)],
+      allowed: [
+        [durable(6), commit(6)],
+        [ackFrom('n3', 6), commit(6)],
+      ],
+    },
+  ],
+  [
+    'truncates its log as leader',
+    {
+      before: [...leader, append(6, 3)],
+      wrong: [truncate(5)],
+      allowed: [[offer(6, 4), truncate(5), role('follower', 4)]],
+    },
+  ],
+  ['commits stale entries', { before: follower, wrong: [commit(7)], allowed: [[commit(5), commit(3)]] }],
+  ['commits beyond its log', { before: follower, wrong: [commit(9)], allowed: [[snapshot(9, 3, true), commit(9)]] }],
+  ['skips the log check', { before: [...follower, offer(7)], wrong: [ack(7)], allowed: [[ack()], [ack(0)]] }],
+  [
+    'acknowledges more than it compared',
+    { before: follower, wrong: [ack(5)], allowed: [[offer(5), offer(2), ack(5)]] },
+  ],
+  ['acknowledges missing entries', { before: follower, wrong: [ack(9)], allowed: [[snapshot(9, 3, true), ack(9)]] }],
+  [
+    'acknowledges before it syncs',
+    {
+      before: [...follower, offer(6), truncate(5), append(6, 3)],
+      wrong: [ack(6), durable(6)],
+      allowed: [[durable(6), ack(6)], [ack(6)]],
+    },
+  ],
+  ['truncates without a conflict', { before: follower, wrong: [truncate(4)], allowed: [[truncate(5)]] }],
+  [
+    'discards acknowledged entries for a snapshot',
+    { before: [...follower, snapshot(2, 1, true)], wrong: [append(3, 1)], allowed: [[snapshot(1, 1, true), ack(3)]] },
+  ],
+  ['loses acknowledged entries', { before: follower, wrong: [recovered(3, 2)], allowed: [[recovered(3, 3)]] }],
+  [
+    'obeys a former leader',
+    {
+      before: [recovered(3, 5), role('follower', 3), offer(5, 2)],
+      wrong: [ack(5)],
+      allowed: [[send('n2', 'append-rejected', 3)]],
+    },
+  ],
+  [
+    'returns to an earlier term',
+    {
+      before: follower,
+      wrong: [offer(5, 2), role('follower', 2)],
+      allowed: [[role('follower', 2), role('follower', 3)]],
+    },
+  ],
+  [
+    'keeps its term for a later leader',
+    { before: [role('follower', 3)], wrong: [offer(5, 4), ack(5)], allowed: [[offer(5), offer(5, 4), ack(5)]] },
+  ],
+  [
+    'leads on despite a later term',
+    {
+      before: [...leader, append(6, 3)],
+      wrong: rejections(5),
+      allowed: [rejections(2), [send('n3', 'append-entries', 3), ...rejections(5)]],
+    },
+  ],
+  [
+    'takes a snapshot of uncommitted entries',
+    {
+      before: [...leader, append(6, 3, 3), ackFrom('n2', 6), commit(6)],
+      wrong: [snapshot(7, 3, false)],
+      allowed: [[ackFrom('n2', 7), snapshot(7, 3, false)]],
+    },
+  ],
+  [
+    'overlaps two changes',
+    {
+      before: [...leader, append(6, 3), ackFrom('n3', 6), commit(6), change(7)],
+      wrong: [change(8)],
+      allowed: [[ackFrom('n3', 7), change(8)]],
+    },
+  ],
+  [
+    'reads without a round',
+    {
+      before: [...leader, read()],
+      wrong: [ackFrom('n3', 5), read(5)],
+      allowed: [[heartbeat, ackFrom('n3', 5), read(5)], [read(5, true)]],
+    },
+  ],
+  [
+    'serves a forwarded read without a round',
+    {
+      before: [start, ...leader, forwarded],
+      wrong: [ackFrom('n3', 5), readIndex],
+      allowed: [[heartbeat, ackFrom('n3', 5), readIndex]],
+    },
+  ],
+  [
+    'reads before it knows what is committed',
+    {
+      before: [...on('n2', recovered(1, 5), Object.assign(commit(5), { term: 1 })), ...leader, append(6, 3), read()],
+      wrong: [read(4, true)],
+      allowed: [[read(6, true)]],
+    },
+  ],
+  [
+    'delivers more than another',
+    {
+      before: [...on('n2', recovered(3, 5), commit(5, 3)), recovered(3, 5)],
+      wrong: [commit(5, 4)],
+      allowed: [[commit(5, 3)]],
+    },
+  ],
+])('a node that %s', (_, { before, wrong, allowed }) => {
+  // These lines show that the system traces its log.
+  const bystander = on('n3', recovered(0, 0), append(1, 1));
+
+  it('is reported, unlike a correct one', () => {
+    const [cause] = check([...bystander, ...before, ...wrong]);
+    expect(cause).toBeDefined();
+    expect(cause).toMatchSnapshot();
+    expect(allowed.flatMap((lines) => check([...bystander, ...before, ...lines]))).toEqual([]);
+  });
+});
+
+it('does not blame a node for what a fault has erased', () => {
+  const lines = [recovered(2, 5), ...vote(), recovered(0, 0)];
+  expect(check(lines)).toHaveLength(1);
+  expect(check(lines, { mayReplaceNodes: true })).toEqual([]);
+  expect(check(lines, { damagedNodes: new Set(['n1']) })).toEqual([]);
+});
+
+it('counts no majority without `members` if they may change', () => {
+  const lines = [...leader, append(6, 3), ackFrom('n2', 5), commit(6)];
+  expect(check(lines)).toHaveLength(1);
+  expect(check(lines, { mayReplaceNodes: true })).toEqual([]);
+});
+
+it('ignores a log after missing lines, until the node restarts', () => {
+  const lines = [...follower, append(5, 1), ack(9)];
+  expect(check(lines)).toEqual([]);
+  expect(check([...lines, recovered(3, 7), ack(9)])).toHaveLength(1);
+});
