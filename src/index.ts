@@ -37,9 +37,10 @@ export type {
   SystemDefinition,
   SystemOption,
 } from './system/definition.ts';
+export type { AnomalyFocus, ExplanationStep } from './system/explanation.ts';
 export type { ImageSetup, ImageSource } from './system/image.ts';
 export type { AppliedState, NodeStatus, SystemMember } from './system/node-status.ts';
-export { raftTraces } from './system/observer.ts';
+export { raftTraces, type TraceObserver } from './system/observer.ts';
 export { type HttpResponse, NotLeader, Refused, ResponseError, type TestedNode } from './system/tested-node.ts';
 export type { SystemTuning } from './system/tuning.ts';
 export type {

@@ -1,7 +1,8 @@
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { defineSystem, raftTraces, UsageError } from 'raft-chaos';
+import { defineSystem, UsageError } from 'raft-chaos';
 import { clients } from './maelstrom/clients.ts';
+import { messageTraces } from './maelstrom/messages.ts';
 import { commandOf, imageOf } from './maelstrom/program.ts';
 import { sessionOf } from './maelstrom/session.ts';
 import { topologies } from './maelstrom/topologies.ts';
@@ -71,23 +72,11 @@ export default defineSystem<'program' | 'folder' | 'packages' | 'consistency-mod
   // Maelstrom allows 10 s.
   convergenceMs: 30_000,
   guarantees: ({ 'consistency-model': model }) => ({ append: model, 'rw-register': model }),
-  observer: messageObserver(),
+  // The program need not be Raft, so its messages are shown, but no invariant is checked on them.
+  observer: { traceFile: { clock: 'wall' }, traces: messageTraces },
   tuning: { resolveWorkload, validate },
   clients,
 });
-
-/**
- * Shows the messages that the bridges trace. No invariant is checked on them, because the program
- * need not be Raft.
- */
-function messageObserver() {
-  const { traces } = raftTraces();
-  if (traces === undefined) {
-    return {};
-  }
-  const { check: _, ...unchecked } = traces;
-  return { traces: unchecked };
-}
 
 /** Refuses a program that cannot run, and options that the workload would ignore. */
 function validate(options: Readonly<Record<string, string>>, { workload }: { readonly workload: string }): void {

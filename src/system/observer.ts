@@ -16,8 +16,9 @@ export interface SystemObserver {
   /** Reads the nodes' `trace.jsonl` files after a run. */
   readonly traces?: TraceObserver;
   /**
-   * Set by `raftTraces`: the nodes' own program writes `/data/trace.jsonl`, in simulations too.
-   * `clock` is the one that it reads for the times, and `when` says with which options it writes.
+   * Says that the nodes' own program writes `/data/trace.jsonl`, in simulations too. `clock` is the
+   * one that it reads for the times, and `when` says with which options it writes. Without
+   * `traces`, the lines are Raft's, as with `raftTraces`.
    */
   readonly traceFile?: {
     readonly clock: 'wall' | 'monotonic';
@@ -190,6 +191,7 @@ export interface FlippedBit {
   readonly bit: number;
 }
 
+/** Interprets the nodes' traces. A system whose traces have their own format implements it. */
 export interface TraceObserver {
   /** Parses a line of a node's trace. Returns null if the line is malformed. */
   parse(line: string, node: string): TracedEvent | null;

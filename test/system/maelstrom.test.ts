@@ -1,12 +1,20 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { type ClusterInfo, ResponseError, type TestedNode } from 'raft-chaos';
+import {
+  type AnomalyFocus,
+  type ClusterInfo,
+  type ExplanationStep,
+  NotLeader,
+  ResponseError,
+  type TestedNode,
+} from 'raft-chaos';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { clients } from '../../systems/maelstrom/clients.ts';
+import { messageTraces } from '../../systems/maelstrom/messages.ts';
 import { commandOf, imageOf } from '../../systems/maelstrom/program.ts';
 import { Services } from '../../systems/maelstrom/services.ts';
 import { neighbours } from '../../systems/maelstrom/topologies.ts';
@@ -63,7 +71,7 @@ async function bridges(command: readonly string[], names: readonly string[]) {
 }
 
 interface SetClient {
-  add(element: number): Promise<unknown>;
+  add(element: unknown): Promise<unknown>;
   read(): Promise<number[]>;
 }
 
@@ -79,9 +87,28 @@ describe('the bridge', () => {
     await Promise.all([first.ready(), last.ready()]);
     await (await openBroadcast(first.node, cluster)).add(7);
     await expect.poll((await openBroadcast(last.node, cluster)).read).toEqual([7]);
-    await expect
-      .poll(() => readFileSync(join(last.dataFolder, 'trace.jsonl'), 'utf8'))
-      .toMatch(/"event":"receive".*"from":"n1","to":"n2".*gossip/);
+    expect(readFileSync(join(first.dataFolder, 'trace.jsonl'), 'utf8')).toContain(
+      '"type":"gossip","fields":"message: 7"',
+    );
+    expect(readFileSync(join(last.dataFolder, 'trace.jsonl'), 'utf8')).toContain('"event":"receive"');
+  });
+
+  it('abbreviates a long message, and ends a full trace', { tags: 'integration' }, async () => {
+    const { cluster, first, last } = await bridges(fixture('bad-send-once.mjs'), ['n1', 'n2']);
+    const path = join(first.dataFolder, 'trace.jsonl');
+    const usedBytes = 32 * 2 ** 20 - 2000;
+    writeFiles(first.dataFolder, { 'trace.jsonl': '' });
+    truncateSync(path, usedBytes);
+    first.start();
+    last.start();
+    await Promise.all([first.ready(), last.ready()]);
+    const client = await openBroadcast(first.node, cluster);
+    for (let count = 0; count < 20; count++) {
+      await client.add('x'.repeat(10_000));
+    }
+    const added = readFileSync(path).subarray(usedBytes).toString();
+    expect(added).toMatch(/xxx….*"event":"full"}\n$/s);
+    expect(added.length).toBeLessThan(2500);
   });
 
   it('provides the service lin-kv', { tags: 'integration' }, async () => {
@@ -149,6 +176,79 @@ describe('the bridge', () => {
   });
 });
 
+describe('the messages in the diagram', () => {
+  type Line = readonly [timeMs: number, node: string, fields: object];
+  const send = (ms: number, type: string): Line => [
+    ms,
+    'n1',
+    { event: 'send', id: `${ms}`, to: 'n2', type, fields: '' },
+  ];
+  const delivered = (ms: number, type: string): Line[] => [
+    send(ms, type),
+    [ms + 1, 'n2', { event: 'receive', id: `${ms}` }],
+  ];
+  const pings = (...timesMs: number[]) => timesMs.flatMap((ms) => delivered(ms, 'ping'));
+
+  /** Returns the steps that are not routine, each with the time at which it was sent. */
+  function importantSteps(lines: readonly Line[], about: object = {}): string[] {
+    const focus = {
+      anomaly: {},
+      untilNs: 9e9,
+      operations: [],
+      isRead: () => false,
+      ...about,
+    } as unknown as AnomalyFocus;
+    const steps: ExplanationStep[] = [];
+    const explainer = messageTraces.explain(focus, ['n1', 'n2'], false, (step) => steps.push(step), {});
+    for (const [ms, node, fields] of lines) {
+      explainer.addEvent(ms * 1e6, messageTraces.parse(JSON.stringify({ time: ms * 1e6, ...fields }), node)!);
+    }
+    explainer.finish(9e9);
+    return steps
+      .filter(({ priority }) => priority <= 3)
+      .map((step) => `${(step.sentNs ?? step.timeNs) / 1e6} ${step.text}`);
+  }
+
+  it('stand out where the traffic changes, and are not interpreted', () => {
+    const lines = [
+      ...pings(0, 100),
+      ...delivered(150, 'vote'),
+      send(200, 'ping'),
+      send(300, 'ping'),
+      ...pings(600, 700),
+    ];
+    expect(importantSteps(lines)).toEqual([
+      '0 n1 sends n2 ping',
+      '150 n1 sends n2 vote',
+      '200 n1 sends n2 ping: message lost',
+      '600 n1 sends n2 ping',
+    ]);
+  });
+
+  it('stand out during a cited write, and before a crash', () => {
+    const write = { invocation: { index: 1, node: 'n1', time: 90e6 }, completion: { time: 110e6 } };
+    const lines = pings(0, 100, 200, 300, 400);
+    expect(importantSteps(lines, { operations: [write], cited: new Set([1]) }).map(parseFloat)).toEqual([0, 100]);
+    expect(importantSteps(lines, { anomaly: { kind: 'node-crash', nodes: ['n2'] } }).map(parseFloat)).toEqual([
+      0, 200, 300, 400,
+    ]);
+  });
+
+  it("are not called lost because the receiver's clock is behind, or its trace has ended", () => {
+    const lines: Line[] = [
+      [0, 'n2', { event: 'receive', id: '5' }],
+      send(5, 'ping'),
+      [900, 'n2', { event: 'full' }],
+      send(950, 'ping'),
+    ];
+    expect(importantSteps(lines)).toEqual([expect.stringContaining('size limit'), '5 n1 sends n2 ping']);
+  });
+
+  it.each(['{"time":1', 'null', '{}'])('skip the line %s', (line) => {
+    expect(messageTraces.parse(line, 'n1')).toBe(null);
+  });
+});
+
 describe('the clients', () => {
   const answering = (response: object) => ({ name: 'n1', post: async () => response }) as unknown as TestedNode;
 
@@ -160,6 +260,11 @@ describe('the clients', () => {
         name: definite.includes(code) ? 'Refused' : 'Error',
       });
     }
+  });
+
+  it('seek the leader after error 11', async () => {
+    const client = await clients.register?.(answering({ type: 'error', code: 11 }), clusterOf(['n1']));
+    await expect(client?.write('k1', 1)).rejects.toBeInstanceOf(NotLeader);
   });
 
   it('translate the integer keys of a transaction back', async () => {

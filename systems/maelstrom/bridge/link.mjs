@@ -2,43 +2,49 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eachLine, writeLine } from './lines.mjs';
 
-/** Time is counted in ticks, which stop while this process is paused or starved. */
-const tickMs = 250;
-const ticksUntilCut = 4;
+/** Silence for this long starts the probes. TCP's first retransmission covers shorter outages. */
+const probeAfterMs = 150;
+const cutAfterMs = 1250;
+/** Probes pile up at a paused peer, so the one after an accepted probe waits this much longer. */
+const probeBackoffMs = 350;
 const probeTimeoutMs = 3000;
 
 /**
  * Carries lines to one peer. TCP alone would deliver them all after a partition, which hides
  * missing retries, and only after a long backoff. So a link whose lines are not acknowledged opens
- * test connections. The kernel accepts those for a paused or busy peer, which loses nothing. If
- * none is accepted for a second, the link is cut: it drops its lines until one is.
+ * test connections, or probes. The kernel accepts those for a paused or busy peer, which loses
+ * nothing. If none is accepted for a second, the link is cut: it drops its lines until one is.
+ * A shorter partition shows in a probe that overtakes the first one. In both cases the link gives
+ * up its connection, so it works again one tick after the network does.
  */
 export class Link {
   #peer;
   #socket = null;
   #unacknowledged = 0;
-  #silentTicks = 0;
+  /** This time is counted in ticks, which stop while this process is paused or starved. */
+  #silentMs = 0;
+  /** These probes have been opened since the peer was last heard from, oldest first. */
+  #probes = [];
 
-  constructor(peer) {
+  constructor(peer, linkCount) {
     this.#peer = peer;
-    setInterval(() => this.#tick(), tickMs);
+    // A node opens at most 100 probes per second, however many of its links are cut.
+    const tickMs = Math.max(50, 10 * linkCount);
+    setInterval(() => this.#tick(tickMs), tickMs);
   }
 
   get #isCut() {
-    return this.#silentTicks > ticksUntilCut;
+    return this.#silentMs >= cutAfterMs;
   }
 
-  /** Returns false if the line is dropped at once. */
   send(line) {
     if (this.#isCut) {
-      return false;
+      return;
     }
     this.#socket ??= this.#open();
-    if (!writeLine(this.#socket, line, this.#peer.name)) {
-      return false;
+    if (writeLine(this.#socket, line, this.#peer.name)) {
+      this.#unacknowledged++;
     }
-    this.#unacknowledged++;
-    return true;
   }
 
   async waitForPeer() {
@@ -49,6 +55,7 @@ export class Link {
 
   #open() {
     this.#unacknowledged = 0;
+    this.#endSilence();
     const socket = connect({ ...this.#peer, noDelay: true });
     const forget = () => {
       if (this.#socket === socket) {
@@ -60,25 +67,47 @@ export class Link {
       .on('end', forget)
       .on('data', (acknowledgements) => {
         this.#unacknowledged -= acknowledgements.length;
-        this.#silentTicks = 0;
+        this.#endSilence();
       });
   }
 
-  #tick() {
+  #endSilence() {
+    this.#silentMs = 0;
+    this.#probes = [];
+  }
+
+  #tick(tickMs) {
     if (!this.#isCut && (this.#socket === null || this.#unacknowledged === 0)) {
       return;
     }
-    if (++this.#silentTicks > 1) {
-      void this.#probe();
+    this.#silentMs += tickMs;
+    if (this.#silentMs >= probeAfterMs) {
+      void this.#checkPeer();
     }
-    if (!this.#isCut || this.#socket === null) {
+    if (this.#isCut) {
+      this.#dropConnection();
+    }
+  }
+
+  async #checkPeer() {
+    const probe = this.#probe();
+    this.#probes.push(probe);
+    if (!(await probe) || !this.#probes.includes(probe)) {
       return;
     }
+    if (probe !== this.#probes[0]) {
+      this.#dropConnection();
+    }
+    this.#endSilence();
+    this.#silentMs -= probeBackoffMs;
+  }
+
+  #dropConnection() {
     // After an ordinary close, the kernel would still deliver what it has buffered.
-    if (this.#socket.connecting) {
+    if (this.#socket?.connecting) {
       this.#socket.destroy();
     } else {
-      this.#socket.resetAndDestroy();
+      this.#socket?.resetAndDestroy();
     }
     this.#socket = null;
   }
@@ -87,9 +116,6 @@ export class Link {
     return new Promise((resolve) => {
       const socket = connect({ ...this.#peer, timeout: probeTimeoutMs });
       const finish = (isAccepted) => {
-        if (isAccepted) {
-          this.#silentTicks = 0;
-        }
         socket.destroy();
         resolve(isAccepted);
       };
@@ -109,6 +135,6 @@ export function acceptLinks(port, onLine) {
       onLine(line);
     });
   });
-  // Test connections pile up while this process is paused.
+  // Probes pile up while this process is paused.
   server.listen({ port, backlog: 4096 });
 }

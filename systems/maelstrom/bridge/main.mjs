@@ -2,17 +2,20 @@
 // to clients and services over HTTP. The only argument is the configuration as JSON, which
 // ../../maelstrom.ts writes.
 import { spawn } from 'node:child_process';
-import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { constants } from 'node:os';
 import { PassThrough } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { eachLine, log, protectNumbers, restoreNumbers, writeLine } from './lines.mjs';
 import { acceptLinks, Link } from './link.mjs';
+import { openTrace, summarize } from './trace.mjs';
 
 const { self, nodes, port, command, dataFolder, stateFile } = JSON.parse(process.argv[2]);
 const names = nodes.map(({ name }) => name);
-const links = new Map(nodes.filter(({ name }) => name !== self).map((peer) => [peer.name, new Link(peer)]));
+const peers = nodes.filter(({ name }) => name !== self);
+const links = new Map(peers.map((peer) => [peer.name, new Link(peer, peers.length)]));
+const trace = openTrace(`${dataFolder}/trace.jsonl`, nodes.length);
 const services = ['lin-kv', 'seq-kv', 'lww-kv', 'lin-tso'];
 /**
  * The client in whose name the bridge itself asks. Like every client's, its number modulo the node
@@ -40,31 +43,13 @@ const pending = new Map();
  */
 const requestBoots = new Map();
 const requestKey = (sender, id) => `${sender} ${id}`;
-const nowNs = () => Math.round((performance.timeOrigin + performance.now()) * 1e6);
 let lastMessageId = 0;
 let lastRequestId = 0;
 let notReadyReason = 'the other nodes have not started';
-let traceLines = '';
 
 function saveState(changes) {
   writeFileSync(`${stateFile}.new`, JSON.stringify(Object.assign(state, changes)), { flush: true });
   renameSync(`${stateFile}.new`, stateFile);
-}
-
-function trace(event, fields) {
-  if (traceLines === '') {
-    setTimeout(flushTrace, 20);
-  }
-  traceLines += `${JSON.stringify({ time: nowNs(), node: self, boot, event, ...fields })}\n`;
-}
-
-function flushTrace() {
-  try {
-    appendFileSync(`${dataFolder}/trace.jsonl`, traceLines);
-  } catch {
-    // A disk fault is meant for the program, and must not stop the bridge.
-  }
-  traceLines = '';
 }
 
 function fail(problem) {
@@ -110,31 +95,28 @@ function parseMessage(line) {
   fail(`standard output is only for messages with src, dest and body, but the program printed: ${line.slice(0, 200)}`);
 }
 
-function sendToPeer(peer, line, dest, { type = 'message', term, in_reply_to: requestId }) {
+function sendToPeer(peer, line, dest, { in_reply_to: requestId }) {
   const id = `${self}-${boot}-${++lastMessageId}`;
-  // The quotes keep a type such as `vote` from being explained as the Raft message of that name,
-  // whose fields the bridge does not know.
-  const kind = Number.isInteger(term) ? `"${type}", term ${term}` : `"${type}"`;
-  const traced = { id, from: self, to: peer, kind, term: 0 };
-  const header = { traced, boot, forBoot: requestBoots.get(requestKey(dest, requestId)) };
-  trace(links.get(peer).send(`${JSON.stringify(header)}\t${line}`) ? 'send' : 'drop', traced);
+  const header = { id, from: self, boot, forBoot: requestBoots.get(requestKey(dest, requestId)) };
+  trace({ event: 'send', id, to: peer, ...summarize(JSON.parse(protectNumbers(line)).body) });
+  links.get(peer).send(`${JSON.stringify(header)}\t${line}`);
 }
 
 function receiveFromPeer(frame) {
   const split = frame.indexOf('\t');
-  const { traced, boot: peerBoot, forBoot = boot } = JSON.parse(frame.slice(0, split));
+  const { id, from, boot: peerBoot, forBoot = boot } = JSON.parse(frame.slice(0, split));
   const line = frame.slice(split + 1);
   if (forBoot !== boot) {
     return;
   }
   const { src, dest, body } = JSON.parse(line);
-  if (src === traced.from && body.msg_id !== undefined) {
+  if (src === from && body.msg_id !== undefined) {
     if (requestBoots.size >= maxRememberedRequests) {
       requestBoots.clear();
     }
     requestBoots.set(requestKey(src, body.msg_id), peerBoot);
   }
-  trace('receive', traced);
+  trace({ event: 'receive', id });
   deliver(line, dest, body);
 }
 
@@ -210,7 +192,6 @@ function startProgram() {
     if (!code) {
       log(signal === null ? 'the program exited, but a node must keep running' : `the program got ${signal}`);
     }
-    flushTrace();
     process.exit(code ?? 128 + constants.signals[signal]);
   });
   // A write fails only if the program has exited, which is reported above.
@@ -221,7 +202,6 @@ function startProgram() {
   return child;
 }
 
-trace('start', { members: names, wallMs: Date.now() });
 acceptLinks(nodes[names.indexOf(self)].port, receiveFromPeer);
 createServer({ keepAliveTimeout: 0 }, (request, response) =>
   serveClient(request, response).catch(() => response.destroy()),
