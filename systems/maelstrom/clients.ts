@@ -35,18 +35,18 @@ function open(node: TestedNode, cluster: ClusterInfo, { seeksLeader = false } = 
   return async (request, ...expected) => {
     session.connectServices();
     const response = await node.post<Body>('/request', { src, body: { ...request, msg_id: ++lastId } });
-    const { type, code, text = 'no text' } = response;
+    const { type, code, text } = response;
     if (type === `${request['type']}_ok` || (type === 'error' && expected.includes(Number(code)))) {
       return response;
     }
     if (type !== 'error') {
       throw new Error(`the response to ${request['type']} is ${JSON.stringify(response)}`);
     }
-    const message = `error ${code}: ${text}`;
+    const name = definiteErrors.get(code);
+    const message = `error ${code}: ${text ?? name ?? 'no text'}`;
     if (code === 11 && seeksLeader) {
       throw Object.assign(new NotLeader(), { message });
     }
-    const name = definiteErrors.get(code);
     throw name === undefined
       ? Object.assign(new Error(message), { code: `error-${code}` })
       : new Refused(message, name);
