@@ -33,6 +33,7 @@ export type {
   FinalCheck,
   PrepareRequest,
   Readiness,
+  ScenarioDefinition,
   SystemClients,
   SystemDefinition,
   SystemOption,

@@ -377,7 +377,7 @@ export interface Cluster {
    * Sends one client request to a node. Uses a callback instead of a promise because this is a hot
    * path.
    */
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, isObserver?: boolean): void;
 
   readonly partitions: PartitionFaults;
   readonly stubs: StubFaults;

@@ -34,7 +34,7 @@ export async function requestStatus(cluster: Cluster, node: string, timeoutMs: n
   // Cache a real node's response even if it arrives after this caller's timeout.
   const isReal = cluster.backend !== 'sim';
   const requestTimeoutMs = isReal ? Math.max(timeoutMs, maxStatusAgeMs) : timeoutMs;
-  const response = status(new TestedNode(node, cluster, requestTimeoutMs), cluster.plan);
+  const response = status(new TestedNode(node, cluster, requestTimeoutMs, undefined, true), cluster.plan);
   if (isReal) {
     cacheStatus(cluster, node, response);
   }

@@ -15,6 +15,7 @@ import type { StatusResponse as ApiStatus } from './program/client-api.ts';
 import { startNode } from './program/node.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 import { clientPort, type NodeSettings } from './program/settings.ts';
+import { raftFaults, raftScenarios } from './scenarios.ts';
 import { simulatedDirectory } from './simulated-log.ts';
 import { raftTuning } from './tuning.ts';
 
@@ -59,6 +60,8 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     },
     observer: raftObserver(),
     tuning: raftTuning,
+    survives: raftFaults,
+    scenarios: raftScenarios,
     port: clientPort,
     ready: { node: (node) => node.get('/status') },
     status: raftStatus,

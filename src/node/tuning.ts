@@ -9,9 +9,6 @@ export const raftTuning: SystemTuning = {
     recoveryTimeoutMs: 30_000,
     clientsPerNode: 3,
   },
-  // Leases assume a bounded clock drift, so with leases enabled, inject only clock jumps.
-  dockerFaults: (options) => ['power', 'disk', hasLeases(options) ? 'clock:fault=jump' : 'clock'],
-  unsafeFaults: (options) => (hasLeases(options) ? ['clock'] : []),
   timing: (options) => {
     const { electionTimeoutMs, heartbeatIntervalMs } = raftSettings(options).timing;
     return { electionTimeoutMs, heartbeatIntervalMs };
@@ -19,14 +16,9 @@ export const raftTuning: SystemTuning = {
   validate: validateRaftOptions,
   skipSetupChecks: true,
   bugs: plantedBugs,
-  // Favor the `sessions` workload, because no other reaches the limit on client sessions.
-  swarm: { favoredWorkload: 'sessions', randomTiming, randomOptions: randomNodeOptions },
+  swarm: { randomTiming, randomOptions: randomNodeOptions },
   simplify,
 };
-
-function hasLeases(options: SystemOptions): boolean {
-  return raftSettings(options).timing.leaseClockDrift !== undefined;
-}
 
 /**
  * Lists simpler node options to try when shrinking a failure: the defaults, no snapshots, or more

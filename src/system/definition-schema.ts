@@ -18,7 +18,7 @@ import {
   stringsByName,
 } from '../base/schemas.ts';
 import { recordOf } from '../base/value-checks.ts';
-import type { Readiness, SystemDefinition, SystemOption } from './definition.ts';
+import type { Readiness, ScenarioDefinition, SystemDefinition, SystemOption } from './definition.ts';
 import type { HookedDependency } from './dependencies.ts';
 import { systemKinds } from './kind.ts';
 import type { HookedObserver } from './observer.ts';
@@ -71,16 +71,19 @@ export const imageSchema = v.lazy((image) => {
   return stringMatching(/^\w[\w./:@-]*$/, expectedImage);
 });
 
+function orFunction(schema: v.GenericSchema): v.GenericSchema {
+  return v.lazy((value) => (typeof value === 'function' ? aFunction : schema));
+}
+
 /** The fields that a system and its dependencies have in common. */
 const programFields = {
   program: v.optional(program),
-  image: v.optional(v.lazy((image) => (typeof image === 'function' ? aFunction : imageSchema))),
+  image: v.optional(orFunction(imageSchema)),
   command: v.optional(aFunction),
   environment: v.optional(aFunction),
   files: v.optional(aFunction),
   keepFiles: v.optional(regExp),
   simulate: v.optional(aFunction),
-  survives: v.optional(stringArray),
 };
 
 const nodeReadinessFields = { node: v.optional(aFunction), nodeTimeoutMs: v.optional(duration) };
@@ -92,6 +95,7 @@ const readiness = objectOf<Readiness>(
 
 const dependency = objectOf<HookedDependency>({
   ...programFields,
+  survives: v.optional(stringArray),
   port: v.optional(port),
   instances: v.optional(positiveInteger),
   intervalMs: v.optional(integerUpTo(60_000, '1 to 60000 milliseconds (runs are short, so shorten the real schedule)')),
@@ -136,9 +140,13 @@ const observer = objectOf<HookedObserver>(
 );
 
 const tuning = objectOf<SystemTuning>({
-  defaults: v.optional(anyObject()),
-  dockerFaults: v.optional(aFunction),
-  unsafeFaults: v.optional(aFunction),
+  defaults: v.optional(
+    objectOf({
+      opTimeoutMs: v.optional(duration),
+      recoveryTimeoutMs: v.optional(duration),
+      clientsPerNode: v.optional(positiveInteger),
+    }),
+  ),
   timing: v.optional(aFunction),
   validate: v.optional(aFunction),
   resolveWorkload: v.optional(aFunction),
@@ -147,6 +155,19 @@ const tuning = objectOf<SystemTuning>({
   swarm: v.optional(anyObject()),
   simplify: v.optional(aFunction),
 });
+
+const scenario = objectOf<ScenarioDefinition>({
+  name: simpleName,
+  weight: v.message(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(1000)), 'an integer from 0 to 1000'),
+  faults: v.array(distinctNames, 'an array of arrays of nemeses'),
+  options: v.optional(stringsByName),
+  workload: v.optional(nonEmptyString),
+  rate: v.optional(integerUpTo(100_000, '1 to 100000 operations per second')),
+  clientsPerNode: v.optional(positiveInteger),
+  timeLimitMs: v.optional(positiveInteger),
+});
+
+export const scenariosSchema = v.array(scenario, 'an array of { name, weight, faults }');
 
 export const systemSchema = objectOf<SystemDefinition>({
   name: simpleName,
@@ -174,6 +195,8 @@ export const systemSchema = objectOf<SystemDefinition>({
   observer: v.optional(observer),
   tuning: v.optional(tuning),
   guarantees: v.optional(aFunction),
+  survives: v.optional(orFunction(stringArray)),
+  scenarios: v.optional(orFunction(scenariosSchema)),
   failoverMs: v.optional(duration),
   convergenceMs: v.optional(duration),
 });

@@ -200,13 +200,18 @@ export interface SystemDefinition<Options extends string = string> {
    * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is
    * given. A name such as `kill` covers all its faults, including the kill of all nodes at once;
    * `kill:target=one` covers only those. Defaults to `partition`, `kill`, `pause` and what
-   * `actions` allows; in a swarm, to every nemesis that the system supports.
+   * `actions` allows; in a swarm, to every nemesis that the system supports. List the most
+   * important first, because a short run of a replicated system has no time for all.
    */
-  readonly survives?: readonly string[];
+  readonly survives?: readonly string[] | ((options: Readonly<Record<Options, string>>) => readonly string[]);
+  /** More scenarios for swarms. One with the name of a built-in scenario replaces it. */
+  readonly scenarios?:
+    | readonly ScenarioDefinition[]
+    | ((options: Readonly<Record<Options, string>>) => readonly ScenarioDefinition[]);
   /**
    * The maximum time for a healthy majority to resume serving clients after a fault, in
-   * milliseconds. A run that exceeds it is invalid. Defaults to 15,000, except that a system with a
-   * `program` has no limit by default.
+   * milliseconds. A run that exceeds it is invalid. Defaults to 15,000, except that a service with
+   * a `program` has no limit by default.
    */
   readonly failoverMs?: number;
   /**
@@ -315,6 +320,30 @@ export type ClientFactory<Client, Options extends string = string> = (
   node: TestedNode,
   cluster: ClusterInfo<Options>,
 ) => Client | Promise<Client>;
+
+/**
+ * The faults, load and options of some runs of a swarm. The user's own options take precedence. A
+ * replicated system needs three nodes for it.
+ */
+export interface ScenarioDefinition {
+  readonly name: string;
+  /** The number of its runs for each run of the scenario `calm`. Zero turns it off. */
+  readonly weight: number;
+  /**
+   * Each run gets one nemesis from each list, such as `[['kill', 'pause'], ['transfer']]`. Those
+   * without `at` or `every` are dense. The system must survive them, whatever `survives` says.
+   */
+  readonly faults: readonly (readonly string[])[];
+  /** Values for the system's own options. */
+  readonly options?: Readonly<Record<string, string>>;
+  /** The name of a built-in workload. By default, each run draws one. */
+  readonly workload?: string;
+  /** Operations per second. Defaults to between one and three for each election timeout. */
+  readonly rate?: number;
+  readonly clientsPerNode?: number;
+  /** Defaults to 40 election timeouts, or to 18 s if the system does not state them. */
+  readonly timeLimitMs?: number;
+}
 
 export interface SystemOption {
   readonly summary: string;

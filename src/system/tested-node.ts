@@ -15,16 +15,19 @@ export class TestedNode {
   readonly #access: NodeAccess;
   readonly #timeoutMs: number;
   readonly #requests: LoggedRequest[] | undefined;
+  readonly #isObserver: boolean;
 
   /**
    * `timeoutMs` is the time limit for HTTP responses. Callers whose results are checked pass
-   * `requests`, to which each request is appended.
+   * `requests`, to which each request is appended. A simulation sends the requests of an observer
+   * from a host of their own, so that they do not change the clients' latencies.
    */
-  constructor(name: string, access: NodeAccess, timeoutMs: number, requests?: LoggedRequest[]) {
+  constructor(name: string, access: NodeAccess, timeoutMs: number, requests?: LoggedRequest[], isObserver = false) {
     this.name = name;
     this.#access = access;
     this.#timeoutMs = timeoutMs;
     this.#requests = requests;
+    this.#isObserver = isObserver;
   }
 
   /**
@@ -59,7 +62,7 @@ export class TestedNode {
   dependency(name: string): TestedNode {
     const { nodes = [] } = this.#access;
     if (nodes.includes(name)) {
-      return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests);
+      return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests, this.#isObserver);
     }
     throw new Error(`there is no dependency ${name}; choose among ${nodes.join(', ')}`);
   }
@@ -151,7 +154,7 @@ export class TestedNode {
     const logged: LoggedRequest = { method: request.method, path: request.path, outcome: 'unknown' };
     this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
-      this.#access.call(this.name, request, this.#timeoutMs, resolve),
+      this.#access.call(this.name, request, this.#timeoutMs, resolve, this.#isObserver),
     );
 
     if (!outcome.ok) {
@@ -264,7 +267,7 @@ interface NodeAccess {
   clientAddress(node: string): Address;
   /** Resolves to the address at which clients can reach another port on the node. */
   reachableAddress(node: string, port: number): Promise<Address>;
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, isObserver?: boolean): void;
   exec?(node: string, command: readonly string[], timeoutMs: number): Promise<CommandResult>;
 }
 

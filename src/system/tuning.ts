@@ -9,22 +9,12 @@ export type SystemOptions = Readonly<Record<string, string>>;
  * receive the system's options, with their defaults.
  */
 export interface SystemTuning {
-  /**
-   * Default timeouts and client count for runs outside a swarm. If set, their scenario is always
-   * `standard`.
-   */
+  /** The timeouts and client count of runs in which neither the user nor a scenario sets them. */
   readonly defaults?: {
-    readonly opTimeoutMs: number;
-    readonly recoveryTimeoutMs: number;
-    readonly clientsPerNode: number;
+    readonly opTimeoutMs?: number;
+    readonly recoveryTimeoutMs?: number;
+    readonly clientsPerNode?: number;
   };
-  /** More default nemeses, such as `power`. Single simulated runs get them if there is time. */
-  readonly dockerFaults?: (options: SystemOptions) => readonly string[];
-  /**
-   * Nemeses that a swarm must not choose with these options, such as `clock` if leases depend on
-   * clocks.
-   */
-  readonly unsafeFaults?: (options: SystemOptions) => readonly string[];
   /**
    * The timeouts of a system that elects a leader. They decide how fast the system must fail over
    * unless it sets `failoverMs`, how often a swarm injects faults, and how much machine load a run
@@ -87,11 +77,6 @@ export interface BugPreset {
  * Chooses a system's options for the runs of a swarm. Options that the user gave take precedence.
  */
 export interface SwarmTuning {
-  /**
-   * A workload used in a tenth of the runs, because no other workload reaches some of the system's
-   * states.
-   */
-  readonly favoredWorkload?: string;
   /**
    * Chooses the options that `timing` depends on. The harness chooses latencies that suit them.
    * `options` has only those that the user gave. `isDense` means a short run with dense faults.

@@ -9,7 +9,7 @@ import { untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
 import { withOverrides } from './with-overrides.ts';
 
-const { status, actions, ...minimalSystem } = raft;
+const { status, actions, survives: _survives, scenarios: _scenarios, ...minimalSystem } = raft;
 
 /** The built-in nodes, described as a system with fewer features, and probed as in Docker. */
 async function startCluster(system: SystemDefinition) {

@@ -92,7 +92,7 @@ it('resets and cuts the links between programs, but not those of the built-in no
   const builtIn = Array.from({ length: 24 }, (_, seed) => drawnSpecOf({ backend: 'sim' }, seed));
   expect(builtIn.flatMap(nemesesIn).join()).not.toContain('cut-responses');
   // Its own outages are measured in election timeouts.
-  const others = builtIn.filter(({ scenario }) => scenario !== 'long-outage');
+  const others = builtIn.filter(({ scenario }) => scenario !== 'long-outage' && scenario !== 'old-directory');
   expect(others.flatMap(nemesesIn).join()).not.toContain('at=');
 });
 

@@ -221,6 +221,16 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     expect((await raft('')).json.checkers['protocol']?.valid).toBe(true);
     await expectUsageError(probe('observer: { trace: {} }'), 'observer.trace');
   },
+  scenarios: {
+    sim: async ({ probe }) => {
+      const fields = `scenarios: [{ name: 'own', weight: 100, faults: [['pause:for=10ms']] }]`;
+      const { json } = await probe(fields, '--seeds 2 --nemesis pause');
+      expect(JSON.stringify(json)).toContain('"own"');
+      await expectUsageError(probe(`scenarios: () => [{ name: 'own', faults: [] }]`), 'scenarios.0.weight');
+    },
+    docker: ({ probe }) =>
+      expectUsageError(probe(`scenarios: [{ name: 'own', weight: 1, faults: [['kil']] }]`), 'scenario own'),
+  },
   tuning: async ({ probe }) => {
     const fields = `options: { bug: { summary: '', default: 'none' } },
       environment: (_, { options }) => ({ GREETING: options.bug }),

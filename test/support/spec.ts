@@ -28,8 +28,11 @@ export function requestOf({ system, workload, nemeses, ...others }: TestRequest)
   };
 }
 
+/** To save time, the built-in node gets no final restart if the test names only other faults. */
 export function specOf(request: TestRequest, seed: number): RunSpec {
-  return resolveSpec(requestOf(request), seed);
+  const crashesAll = (fault: string) => /^(kill|power)((:(every|for)=[^:]*)*$|.*:target=all)/.test(fault);
+  const skipsRestart = request.system === undefined && request.nemeses?.some(crashesAll) === false;
+  return resolveSpec(requestOf({ ...(skipsRestart && { finalRestart: 'none' }), ...request }), seed);
 }
 
 /** The spec that a swarm draws for this seed. */

@@ -29,7 +29,7 @@ const requests: LoggedRequest[] = [];
 const access = { clock, nodes: ['n1'], clientAddress: () => address, reachableAddress: async () => address };
 const node = new TestedNode(
   'n1',
-  { ...access, call: (_, ...call) => client.call(address, ...call) },
+  { ...access, call: (_, request, timeoutMs, done) => client.call(address, request, timeoutMs, done) },
   600_000,
   requests,
 );

@@ -69,8 +69,14 @@ export class SimClients {
     return this.#client !== null;
   }
 
-  call(address: Address, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
-    const client = request.path === '/status' ? this.#statusClient : this.#client;
+  call(
+    address: Address,
+    request: ApiRequest,
+    timeoutMs: number,
+    done: Callback<ApiResponse>,
+    isObserver?: boolean,
+  ): void {
+    const client = isObserver ? this.#statusClient : this.#client;
     present(client, 'the clients are not running').call(address, request, timeoutMs, this.#bindToCaller(done));
   }
 

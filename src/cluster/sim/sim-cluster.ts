@@ -220,9 +220,9 @@ export class SimCluster implements Cluster {
     return { host: this.#hostOf(node), port };
   }
 
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, isObserver?: boolean): void {
     if (this.#clients.isRunning) {
-      this.#clients.call(this.clientAddress(node), request, timeoutMs, done);
+      this.#clients.call(this.clientAddress(node), request, timeoutMs, done, isObserver);
     } else {
       this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
     }

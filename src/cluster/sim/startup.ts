@@ -76,7 +76,7 @@ async function startNodes({ cluster, options, nodeOf }: StartupContext, names: r
       if (isReady === undefined || !hasSimulatedClients(options.system)) {
         return;
       }
-      const testedNode = new TestedNode(name, cluster, timeoutMsOf(name));
+      const testedNode = new TestedNode(name, cluster, timeoutMsOf(name), undefined, true);
       await pollUntilReady(cluster.clock, name, timeoutMsOf(name), () => isReady(testedNode, cluster.plan));
     }),
   );

@@ -16,7 +16,6 @@ import { checkShutdowns, shutdownWarnings } from '../../checker/health/shutdowns
 import { disruptionsOf } from '../../checker/health/timeline.ts';
 import type { ErrorGroup } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
-import { isBuiltIn } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 interface ServiceChecks {
@@ -32,11 +31,6 @@ export function checkService(
   serverErrors: ServerErrors | undefined,
 ): ServiceChecks {
   const { system } = spec;
-  // Raft's invariants cover the built-in node's errors, so a list of them would only be noise.
-  if (system.kind === 'replicated' && (spec.watched || isBuiltIn(spec))) {
-    return { checkers: {}, warnings: [] };
-  }
-
   const requests = requestsOf(history);
   const failures = failedRequests(requests, serverErrors, redact);
   const errors = groupErrors(failures);

@@ -10,6 +10,7 @@ import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { formatNemesis, isInjectable, mayWipeNodes, nemesisSpec } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { observerHooksOf } from '../../system/observer.ts';
+import { maySurvive } from '../../system/scenarios.ts';
 import { interruptedError } from '../harness-failure.ts';
 import { watchRoles, watchSteps } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';
@@ -109,8 +110,8 @@ export function startMonitors(run: Run): void {
 }
 
 function createStatusRules(run: Run): StatusRules {
-  const { survives = ['kill'] } = run.cluster.system;
-  const keepsData = survives.includes('kill') && !run.options.nemeses.some(mayWipeNodes);
+  const { system, nemeses } = run.options;
+  const keepsData = maySurvive(run.cluster.system, system.options, 'kill') && !nemeses.some(mayWipeNodes);
   const keepsTerms = () => keepsData && run.damagedNodes.size === 0;
   return new StatusRules((violation) => recordViolation(run, violation), keepsTerms);
 }

@@ -6,9 +6,12 @@ import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { leavesTimingOpen } from '../../nemesis/schedule.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
 import { upgradeImageOf } from '../../system/image.ts';
 import { observerHooksOf } from '../../system/observer.ts';
+import { listedFaults } from '../../system/scenarios.ts';
 import { stubsOf } from '../../system/stubs.ts';
+import type { SystemOptions } from '../../system/tuning.ts';
 import { fitsPlatform } from '../spec/kubernetes.ts';
 import { damagesFiles } from '../spec/validate-data-faults.ts';
 import { machineCountOf, type ScenarioContext, type SystemConfig } from './scenario.ts';
@@ -39,7 +42,7 @@ function onlyReplaces({ system: { actions } }: SystemConfig, { name, options }: 
 
 /** A system may list `upgrade`, and have no newer version for some of its options. */
 function claimedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
-  const listed = (system.survives ?? defaultTolerated).map(parseNemesis);
+  const listed = (listedFaults(system, options) ?? portableFaults(system, options)).map(parseNemesis);
   return listed.filter(({ name }) => name !== 'upgrade' || upgradeImageOf(system, options) !== undefined);
 }
 
@@ -76,8 +79,11 @@ export function isSchedulable({ name, options }: NemesisSpec): boolean {
  * Whether a system claims to survive a kill of all nodes. One that lists no faults may live in
  * memory, so it claims only those that the user has `chosen`.
  */
-export function survivesFullRestart({ system }: SystemConfig, chosen: readonly NemesisSpec[] | undefined): boolean {
-  const claimed = system.survives?.map(parseNemesis) ?? chosen ?? defaultTolerated.map(parseNemesis);
+export function survivesFullRestart(
+  { system, options }: SystemConfig,
+  chosen: readonly NemesisSpec[] | undefined,
+): boolean {
+  const claimed = listedFaults(system, options)?.map(parseNemesis) ?? chosen ?? defaultTolerated.map(parseNemesis);
   return claimed.some(({ name, options }) => {
     const hasAnyTarget = Object.keys(options).every((option) => ['every', 'for', 'from', 'until'].includes(option));
     const killsAll = hasAnyTarget || (options['target'] === 'all' && options['signal'] !== 'term');
@@ -86,16 +92,11 @@ export function survivesFullRestart({ system }: SystemConfig, chosen: readonly N
 }
 
 /** The faults that a system supports in both backends, if it does not list what it survives. */
-export function portableFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
+function portableFaults(system: SystemDefinition, options: SystemOptions): readonly string[] {
   const adminFaults = nemesisKinds.filter(
     ({ missingField, randomOptions }) => randomOptions && missingField?.(system, options) === null,
   );
-  const all = [
-    ...defaultTolerated,
-    ...adminFaults.map(({ name }) => name),
-    ...(system.tuning?.dockerFaults?.(options) ?? []),
-  ];
-  return all.map(parseNemesis);
+  return [...defaultTolerated, ...adminFaults.map(({ name }) => name)];
 }
 
 /**
@@ -103,14 +104,13 @@ export function portableFaults({ system, options }: SystemConfig): readonly Neme
  * `disk` then requires `observer.corruption`, because many programs store nothing on disk.
  */
 function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
-  const { tuning } = system;
-  const unsafe = tuning?.unsafeFaults?.(options) ?? [];
+  const listed = listedFaults(system, options);
   const supported = nemesisKinds
     .filter(({ missingField }) => !missingField?.(system, options))
     .map(({ name }) => name)
-    .filter((name) => !unsafe.includes(name) && fitsPlatform(nemesisSpec(name)));
-  if (system.survives !== undefined) {
-    return system.survives.map(parseNemesis).filter(({ name }) => supported.includes(name));
+    .filter((name) => fitsPlatform(nemesisSpec(name)));
+  if (listed !== undefined) {
+    return listed.map(parseNemesis).filter(({ name }) => supported.includes(name));
   }
   return supported
     .filter((name) => name !== lateWrites.name)

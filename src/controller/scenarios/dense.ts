@@ -3,9 +3,8 @@
 
 import type { Range } from '../../base/duration.ts';
 import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import type { SystemOptions } from '../../system/tuning.ts';
 import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
-import { hasSpareReplica, type Plan, type Scenario, type ScenarioContext, type Turn } from './scenario.ts';
+import type { Plan, Scenario, ScenarioContext, Turn } from './scenario.ts';
 
 /** The kinds of dense faults, each with the options of which a run draws one set. */
 const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
@@ -26,6 +25,20 @@ const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
 /** Each dense run has one of these, which depose leaders. */
 const mainKinds = ['partition', 'partition', 'power', 'pause', 'kill'];
 const changeKinds = ['membership', 'transfer'];
+
+/**
+ * A plan assumes this election timeout if the system states none. The run then measures the real
+ * one, which sets the pace of its faults, and gets more time to do so.
+ */
+const assumedElectionMs = 300;
+const measuringMs = 6000;
+
+/** Returns the minimum election timeout, and the time limit of a run that lasts `count` of them. */
+function timesOf({ system, options }: Turn, count = 40) {
+  const statedMs = system.tuning?.timing?.(options).electionTimeoutMs[0];
+  const electionMs = statedMs ?? assumedElectionMs;
+  return { electionMs, timeLimitMs: count * electionMs + (statedMs === undefined ? measuringMs : 0) };
+}
 
 export function allowsDenseFaults(context: ScenarioContext): boolean {
   return candidates(context, mainKinds).length > 0;
@@ -53,11 +66,8 @@ export function diskErrors(turn: Turn): Plan {
 
 /** A shorter run under more load, for a fault that only affects the requests in flight. */
 function busyPlan(turn: Turn, fault: NemesisSpec): Plan {
-  const plan = densePlan(turn, [fault]);
-  const electionMs = turn.system.tuning?.timing?.(turn.options).electionTimeoutMs[0];
-  return electionMs === undefined
-    ? plan
-    : { ...plan, timeLimitMs: 20 * electionMs, rate: Math.ceil(8000 / electionMs) };
+  const { electionMs, timeLimitMs } = timesOf(turn, 20);
+  return { ...densePlan(turn, [fault]), timeLimitMs, rate: Math.ceil(8000 / electionMs) };
 }
 
 /**
@@ -71,35 +81,26 @@ export function combining(
     choices.map((texts) => texts.map(parseNemesis).filter(({ name }) => allows(context, name)));
   return {
     isDense: true,
-    applies: (context) => hasSpareReplica(context) && allowed(context).every((specs) => specs.length > 0),
+    applies: (context) => allowed(context).every((specs) => specs.length > 0),
     plan: (turn) => densePlan(turn, allowed(turn).map(turn.random.pick)),
   };
 }
 
 /**
- * Like `combining`, for a short run under `operations` operations per election timeout, so that
- * writes never pause for a node that is behind. The system must have the options that it sets.
+ * Messages take a large part of an election timeout, so candidates compete, and responses arrive
+ * in later terms. A node that restarts at once gets messages that were meant for its former self.
  */
-export function underSteadyLoad(
-  operations: number,
-  systemOptions: SystemOptions,
-  faults: readonly string[],
-): Required<Pick<Scenario, 'applies' | 'isDense' | 'systemOptions' | 'plan'>> {
-  const row = combining(faults);
-  return {
-    ...row,
-    applies: (context) => Object.keys(systemOptions).every((name) => name in context.options) && row.applies(context),
-    systemOptions: () => systemOptions,
-    plan: (turn) => {
-      const plan = row.plan(turn);
-      const electionMs = turn.system.tuning?.timing?.(turn.options).electionTimeoutMs[0];
-      if (plan === null || electionMs === undefined) {
-        return null;
-      }
-      const rate = Math.ceil((1000 * operations) / electionMs);
-      return { ...plan, timeLimitMs: 20 * electionMs, rate, concurrency: { perNode: 4 } };
-    },
-  };
+export function stalledLinks(turn: Turn): Plan {
+  const { random } = turn;
+  const { electionMs } = timesOf(turn);
+  const delay = `${Math.ceil(random.pick([0.3, 0.6, 1.2]) * electionMs)}ms`;
+  const stall = nemesisSpec('network', { target: random.pick(['one', 'all']), fault: 'delay', delay });
+  const crashes = ['kill', 'power'].filter((name) => allows(turn, name));
+  const restarts = random
+    .shuffle(crashes)
+    .slice(0, 1)
+    .map((name) => nemesisSpec(name, { target: 'one', for: '10ms' }));
+  return densePlan(turn, [stall, ...restarts]);
 }
 
 export function tornWrites(turn: Turn): Plan {
@@ -112,9 +113,9 @@ export function tornWrites(turn: Turn): Plan {
  * recovery. This run has the same short timeouts, but one fault that outlasts them, and then none.
  */
 export function longOutage(turn: Turn): Plan | null {
-  const { system, options, given, random } = turn;
-  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[0];
-  if (electionMs === undefined || given.timeLimitMs !== undefined) {
+  const { given, random } = turn;
+  const { electionMs } = timesOf(turn);
+  if (given.timeLimitMs !== undefined) {
     return null;
   }
 
@@ -132,17 +133,6 @@ export function longOutage(turn: Turn): Plan | null {
   };
 }
 
-/** A rollback is the only fault of its run, because together with another it may lose data. */
-export function oldDirectory(turn: Turn): Plan | null {
-  const { system, options, given, random } = turn;
-  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[0];
-  if (electionMs === undefined || given.timeLimitMs !== undefined) {
-    return null;
-  }
-  const timing = { at: `${random.integer(5, 10) * electionMs}ms`, for: `${random.integer(4, 12) * electionMs}ms` };
-  return { ...densePlan(turn, []), nemeses: [nemesisSpec('disk', { fault: 'rollback', ...timing })] };
-}
-
 function candidates(context: ScenarioContext, kinds: readonly string[]): readonly NemesisSpec[] {
   const allowed = allowedFaults(context).filter((spec) => isSchedulable(spec) && !isLimitedCrash(spec));
   return kinds.flatMap((kind) => allowed.filter(({ name }) => name === kind));
@@ -156,27 +146,26 @@ function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boo
   return (name === 'kill' || name === 'power') && target !== 'all';
 }
 
-function densePlan({ system, options, given, random }: Turn, faults: readonly NemesisSpec[]): Plan {
+export function hasStartTimes({ options }: NemesisSpec): boolean {
+  return 'at' in options || 'every' in options;
+}
+
+/** Plans a short, light run. Its faults are dense, unless they say when they start. */
+export function densePlan(turn: Turn, faults: readonly NemesisSpec[]): Plan {
+  const { random } = turn;
   const nemeses = faults.map((spec) => {
-    const drawn = Object.keys(spec.options).length > 0 ? {} : random.pick(variants[spec.name]!);
-    return withNemesisOptions(spec, { ...drawn, every: 'dense' });
+    const drawn = Object.keys(spec.options).length > 0 ? {} : random.pick(variants[spec.name] ?? [{}]);
+    return hasStartTimes(spec) ? spec : withNemesisOptions(spec, { ...drawn, every: 'dense' });
   });
 
-  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[0];
-  if (electionMs === undefined) {
-    // The system may be too slow to serve between the faults, so it gets a quiet end.
-    const { timeLimitMs = 12_000 } = given;
-    const until = `${Math.ceil(0.6 * timeLimitMs)}ms`;
-    return { nemeses: nemeses.map((spec) => withNemesisOptions(spec, { until })), timeLimitMs, rate: 30 };
-  }
-
+  const { electionMs, timeLimitMs } = timesOf(turn);
   const latencyUs = (sharesOfTimeout: readonly number[]): Range => {
     const maxUs = Math.ceil(random.pick(sharesOfTimeout) * electionMs * 1000);
     return [Math.ceil(maxUs / 10), maxUs];
   };
   return {
     nemeses,
-    timeLimitMs: 40 * electionMs,
+    timeLimitMs,
     // It costs a tenth of a short run, and many of those restart nodes anyway.
     ...(random.integer(1, 4) > 1 && { finalRestart: 'none' }),
     rate: Math.ceil((random.pick([1, 2, 3]) * 1000) / electionMs),

@@ -3,8 +3,8 @@
 import type { Random } from '../../base/random.ts';
 import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { kindOf } from '../../system/kind.ts';
 import { allowedFaults, withNemesisOptions } from './allowed-faults.ts';
-import { divergedLogCases, setsPace } from './pace.ts';
 import { machineCountOf, type Plan, type Turn } from './scenario.ts';
 
 export function mixed(turn: Turn): Plan {
@@ -26,11 +26,6 @@ export function calm(turn: Turn): Plan {
   const chosen = shuffledFaults(turn).slice(0, 1);
   const nemeses = chosen.map((spec) => schedule(turn, spec, [6000, 10_000, 14_000], timeLimitMs));
   return { nemeses, timeLimitMs, rate: turn.random.pick([10, 30]) };
-}
-
-export function divergedLogs(turn: Turn): Plan | null {
-  const { timeLimitMs = 30_000 } = turn.given;
-  return setsPace(turn, timeLimitMs) ? { nemeses: [divergedLogCases], timeLimitMs, concurrency: { perNode: 8 } } : null;
 }
 
 /**
@@ -87,5 +82,5 @@ function schedule(turn: Turn, spec: NemesisSpec, periodsMs: readonly number[], t
  * faults, or too little would succeed to check it.
  */
 function toleratesNoFailure({ system, nodeCount }: Turn): boolean {
-  return nodeCount <= (system.tuning?.timing === undefined ? 1 : 2);
+  return nodeCount <= (kindOf(system) === 'replicated' ? 2 : 1);
 }

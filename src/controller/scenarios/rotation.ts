@@ -5,7 +5,8 @@ import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { MissingFeature } from '../../cluster/features.ts';
 import { damagesFiles } from '../spec/validate-data-faults.ts';
-import type { Plan, Scenario, ScenarioContext, Turn } from './scenario.ts';
+import { isApplicable, type Plan, type Scenario, type ScenarioContext, type Turn } from './scenario.ts';
+import { systemScenarios } from './system-scenarios.ts';
 import { fallbackNames, findScenario, scenarios } from './table.ts';
 import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
 
@@ -23,15 +24,13 @@ export interface NamedPlan extends Plan {
 
 /** The scenarios of the seeds 1, 2 and so on, until they repeat. */
 export function rotationOf(context: ScenarioContext): readonly Scenario[] {
-  const isTuned = context.system.tuning?.swarm !== undefined;
-  const rows = scenarios
-    .filter(({ mode, applies }) => mode === context.mode && (applies?.(context) ?? true))
-    .map((scenario) => ({ scenario, weight: isTuned ? (scenario.tunedWeight ?? scenario.weight) : scenario.weight }));
-  const total = rows.reduce((sum, { weight }) => sum + (weight === 'half' ? 0 : weight), 0);
+  const own = context.mode === 'swarm' ? systemScenarios(context) : [];
+  const byName = new Map([...scenarios, ...own].map((scenario) => [scenario.name, scenario]));
+  const rows = [...byName.values()].filter((scenario) => isApplicable(scenario, context));
 
   // Each row spreads its turns evenly between 0 and 1. Offsets keep rows of equal weight apart.
-  const turns = rows.flatMap(({ scenario, weight }, index) => {
-    const length = weight === 'half' ? total : weight;
+  const turns = rows.flatMap((scenario, index) => {
+    const length = scenario.weight;
     return Array.from({ length }, (_, turn) => ({ scenario, position: (turn + index / rows.length) / length }));
   });
   return turns.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);

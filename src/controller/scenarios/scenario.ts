@@ -13,17 +13,18 @@ import type { derivedOptions, plainOptions } from '../spec/run-options.ts';
 /** The purpose of one run: its faults, and the load that suits them. */
 export interface Scenario {
   readonly name: string;
-  readonly summary: string;
+  /** A scenario of the system's own has none. */
+  readonly summary?: string;
   /**
    * Whether it is for the runs of a swarm, or for all others: single ones, and series in Docker.
    */
   readonly mode: 'single' | 'swarm';
-  /** Absent if it applies to every system. */
+  /** The capabilities without which it does not apply to a system. */
+  readonly needs?: readonly (keyof typeof capabilities)[];
+  /** A further condition, usually that its faults are allowed. */
   readonly applies?: (context: ScenarioContext) => boolean;
-  /** Its number of turns in a rotation. `half` is as many as all other scenarios have together. */
-  readonly weight: number | 'half';
-  /** Replaces `weight` for a system that tunes its swarms, as the built-in node does. */
-  readonly tunedWeight?: number;
+  /** Its number of turns in a rotation. */
+  readonly weight: number;
   /** Whether it gets the small clusters and short timeouts that dense faults need. */
   readonly isDense?: true;
   /** The system's options that a swarm must not draw for it. */
@@ -70,6 +71,8 @@ export interface Plan extends Settings {
   readonly substitutes?: readonly NemesisSpec[] | undefined;
   /** Replaces the system's number of nodes. Only outside swarms. */
   readonly nodeCount?: number;
+  /** The name of the workload. Only in swarms. */
+  readonly workloadName?: string | undefined;
   /** The options of the transaction workloads. Only outside swarms. */
   readonly transactions?: WorkloadOptions;
 }
@@ -82,4 +85,19 @@ export function hasSpareReplica({ system, nodeCount }: Pick<SystemConfig, 'syste
 /** The number of nodes and dependencies. */
 export function machineCountOf({ system, nodeCount }: SystemConfig): number {
   return nodeCount + dependenciesOf(system).size;
+}
+
+export function hasDependencies({ system }: SystemConfig): boolean {
+  return dependenciesOf(system).size > 0;
+}
+
+const capabilities = {
+  replicas: hasSpareReplica,
+  status: ({ system }: ScenarioContext) => system.status !== undefined,
+  dependencies: hasDependencies,
+  docker: ({ backend }: ScenarioContext) => backend === 'docker',
+};
+
+export function isApplicable({ mode, needs = [], applies }: Scenario, context: ScenarioContext): boolean {
+  return mode === context.mode && needs.every((need) => capabilities[need](context)) && (applies?.(context) ?? true);
 }

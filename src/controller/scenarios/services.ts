@@ -8,9 +8,10 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf, isWorker, optionalDependenciesOf, survives } from '../../system/dependencies.ts';
+import { maySurvive } from '../../system/scenarios.ts';
 import { allows } from './allowed-faults.ts';
 import { overlappingFaults } from './random-faults.ts';
-import type { Plan, ScenarioContext, SystemConfig, Turn } from './scenario.ts';
+import { hasDependencies, type Plan, type ScenarioContext, type SystemConfig, type Turn } from './scenario.ts';
 
 const resetRunMs = 10_000;
 /** Leaks need many resets. Other bugs need a connection that works for a while in between. */
@@ -20,10 +21,6 @@ const resetPercents = [20, 50, 10];
  * those limits with no more operations than the others, so each dependency gets it first.
  */
 const outagesS = [120, 20, 45, 30, 70];
-
-export function hasDependencies({ system }: SystemConfig): boolean {
-  return dependenciesOf(system).size > 0;
-}
 
 /** Whether the nodes have dependencies, or are Node.js programs that may connect to each other. */
 export function hasConnections(config: SystemConfig): boolean {
@@ -46,7 +43,7 @@ export function mayRace(context: ScenarioContext): boolean {
 
 export function races(turn: Turn): Plan {
   const { timeLimitMs = 3000 } = turn.given;
-  const isAllowed = turn.system.survives === undefined || allows(turn, lateWrites.name);
+  const isAllowed = maySurvive(turn.system, turn.options, lateWrites.name) || allows(turn, lateWrites.name);
   const hasLateWrites = isAllowed && databasesWithLateWrites(turn.system).length > 0;
   const nemeses = hasLateWrites ? [nemesisSpec(lateWrites.name, { at: 0, for: timeLimitMs / 1000 })] : [];
   return { nemeses, timeLimitMs, burst: 4, rate: 30, concurrency: { count: 12 } };
@@ -58,7 +55,8 @@ export function allResets(turn: Turn): Plan {
 }
 
 export function mixedResets(turn: Turn): Plan {
-  const plan = resets(turn, shuffledResets(turn).slice(0, 2));
+  // Peers may never respond on a connection, or never leave it idle, so they get every kind.
+  const plan = hasDependencies(turn) ? resets(turn, shuffledResets(turn).slice(0, 2)) : allResets(turn);
   return { ...plan, nemeses: [...plan.nemeses, ...overlappingFaults(turn, turn.given.timeLimitMs ?? resetRunMs)] };
 }
 

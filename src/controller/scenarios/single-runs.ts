@@ -5,23 +5,17 @@ import { nodeNames } from '../../base/node-names.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { defaultEvery } from '../../nemesis/schedule.ts';
-import { hasSchedule, type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { hasSchedule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
+import { kindOf } from '../../system/kind.ts';
+import { listedFaults, maySurvive } from '../../system/scenarios.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
-import {
-  allowedActions,
-  allowedFaults,
-  allows,
-  fitsCluster,
-  portableFaults,
-  withNemesisOptions,
-} from './allowed-faults.ts';
+import { allowedActions, allowedFaults, allows, fitsCluster, withNemesisOptions } from './allowed-faults.ts';
 import { divergedLogCases, setsPace } from './pace.ts';
-import { hasSpareReplica, machineCountOf, type Plan, type Turn } from './scenario.ts';
+import { hasSpareReplica, type Plan, type Turn } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
 export const defaultFailoverMs = 15_000;
@@ -33,7 +27,7 @@ export const defaultFailoverMs = 15_000;
 export function fullSpeed(turn: Turn): Plan {
   const { timeLimitMs = 60_000 } = turn.given;
   return {
-    nemeses: [...withDependencyFaults([], turn.system, timeLimitMs), ...plainActions(turn, 1)],
+    nemeses: [...withDependencyFaults([], turn, timeLimitMs), ...plainActions(turn, 1)],
     substitutes: [],
     timeLimitMs,
     rate: 2000,
@@ -86,12 +80,11 @@ export function crashes(turn: Turn): Plan | null {
  * a partition until after it.
  */
 export function partitions(turn: Turn): Plan | null {
-  const { status, actions, survives: claimed = ['transfer'] } = turn.system;
+  const { status } = turn.system;
   const shapes = nemesisSpec('partition', repeatSchedule(turn, 9, 6));
 
-  const canTransfer = actions?.transferLeadership !== undefined && claimed.includes('transfer');
   const elections = nemesisSpec('partition', { shape: 'isolate-leader', every: 'election', for: 3 });
-  const transfers = canTransfer ? [nemesisSpec('transfer', { every: 1, for: 0.5 })] : [];
+  const transfers = allows(turn, 'transfer') ? [nemesisSpec('transfer', { every: 1, for: 0.5 })] : [];
   const consensus = status === undefined ? null : { durationMs: 15_000, nemeses: [elections, ...transfers] };
 
   const faults = inPhases(turn, { durationMs: 60_000, nemeses: [shapes] }, consensus);
@@ -134,7 +127,7 @@ function maintenance(turn: Turn, node: string, from: number): readonly NemesisSp
   const schedule = { from, until: from + durationS, every: 0.1, for: 0.01 };
   const actions = names.map((name) => nemesisSpec('action', { name, nodes: node, fault: 'none', ...schedule }));
 
-  const allowsSlowDisk = allows(turn, 'disk') || turn.system.survives?.includes('disk:fault=slow');
+  const allowsSlowDisk = allows(turn, 'disk') || listedFaults(turn.system, turn.options)?.includes('disk:fault=slow');
   const slowDisk = nemesisSpec('disk', { nodes: node, fault: 'slow', delay: '100ms', at: from, for: durationS });
   return allowsSlowDisk && fitsCluster(turn, slowDisk) ? [slowDisk, ...actions] : actions;
 }
@@ -202,7 +195,7 @@ function inPhases(turn: Turn, first: Phase, consensus: Phase | null): Plan | nul
       : own;
   return nemeses.length === 0
     ? null
-    : { timeLimitMs, nemeses: [...withDependencyFaults(nemeses, turn.system, timeLimitMs), ...plainActions(turn, 4)] };
+    : { timeLimitMs, nemeses: [...withDependencyFaults(nemeses, turn, timeLimitMs), ...plainActions(turn, 4)] };
 }
 
 export function standard(turn: Turn): Plan {
@@ -213,35 +206,28 @@ export function standard(turn: Turn): Plan {
 const usualMsPerKind = 6000;
 const minMsPerKind = 3000;
 
-/** Paced faults take turns, so more kinds get more time. Only optional kinds make way for less. */
+/** Paced faults take turns, so a run with more kinds of them is longer. */
 function pacedStandard(turn: Turn): Plan {
-  const usual = standardFaults(turn);
-  const optional = optionalFaults(turn).filter(({ name }) => !usual.some((spec) => spec.name === name));
-  const all = [...usual, ...optional];
+  const all = standardFaults(turn);
   const { timeLimitMs = Math.max(plainOptions.timeLimitMs.default, all.length * usualMsPerKind) } = turn.given;
-  const fitting = all.slice(0, Math.max(usual.length, Math.floor(timeLimitMs / minMsPerKind)));
-  return { nemeses: withDependencyFaults(fitting, turn.system, timeLimitMs), timeLimitMs };
+  return {
+    nemeses: withDependencyFaults(firstFaults(all, timeLimitMs / minMsPerKind), turn, timeLimitMs),
+    timeLimitMs,
+  };
 }
 
-/** All else that a system supports, unless it lists what it survives. */
-function optionalFaults(turn: Turn): readonly NemesisSpec[] {
-  const { survives: claimed, tuning } = turn.system;
-  if (claimed !== undefined) {
-    return [];
-  }
-  // In Docker, `network` needs kernel modules that the host may lack, and a rolling restart
-  // takes as long as several other faults.
-  const general = turn.backend === 'sim' && tuning?.defaults !== undefined ? ['network', 'restart'] : [];
-  const unsafe = tuning?.unsafeFaults?.(turn.options) ?? [];
-  return [...portableFaults(turn), ...general.map(parseNemesis)].filter(
-    (spec) => !unsafe.includes(spec.name) && fitsCluster(turn, spec),
-  );
+/** Returns the first `count` nemeses, but at least two, and all actions and scheduled faults. */
+function firstFaults(specs: readonly NemesisSpec[], count: number): readonly NemesisSpec[] {
+  return specs.filter((spec, index) => index + 1 <= Math.max(2, count) || spec.name === 'action' || hasSchedule(spec));
 }
 
 function timedStandard(turn: Turn): Plan {
   const usualMs = plainOptions.timeLimitMs.default;
   const { timeLimitMs = usualMs } = turn.given;
-  const specs = standardFaults(turn);
+  // Timed faults overlap. Beside partitions and kills, pauses would leave hardly any healthy time.
+  const isCrowded = allows(turn, 'partition') && allows(turn, 'kill');
+  const all = standardFaults(turn).filter((spec) => spec.name !== 'pause' || !isCrowded || hasSchedule(spec));
+  const specs = kindOf(turn.system) === 'replicated' ? firstFaults(all, timeLimitMs / usualMsPerKind) : all;
   const hasOthers = specs.some(({ name }) => briefFaultStartS[name] === undefined);
   const scheduled = specs.map((spec) => {
     const startS = briefFaultStartS[spec.name];
@@ -251,19 +237,11 @@ function timedStandard(turn: Turn): Plan {
     }
     return withNemesisOptions(spec, oneShotSchedule(timeLimitMs / usualMs, startS, 2));
   });
-  return { nemeses: withDependencyFaults(scheduled, turn.system, timeLimitMs) };
+  return { nemeses: withDependencyFaults(scheduled, turn, timeLimitMs) };
 }
 
-/** Unless the system lists it, `pause` is used only where there is nothing to partition. */
 function standardFaults(turn: Turn): readonly NemesisSpec[] {
-  const { system, options, backend } = turn;
-  const hasPauses = system.survives !== undefined || machineCountOf(turn) === 1;
-  const usual = allowedFaults(turn).filter(({ name }) => name !== 'pause' || hasPauses);
-  if (backend === 'sim') {
-    return usual;
-  }
-  const extra = system.tuning?.dockerFaults?.(options).map(parseNemesis) ?? [];
-  return [...usual, ...extra].filter((spec) => fitsCluster(turn, spec) && spec.name !== lateWrites.name);
+  return allowedFaults(turn).filter(({ name }) => turn.backend === 'sim' || name !== lateWrites.name);
 }
 
 /**
@@ -282,49 +260,37 @@ const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2
  */
 function withDependencyFaults(
   specs: readonly NemesisSpec[],
-  system: SystemDefinition,
+  { system, options }: Turn,
   timeLimitMs: number,
 ): readonly NemesisSpec[] {
-  const faults = dependencyFaults(system);
-  if (faults === null) {
+  const dependencies = [...dependenciesOf(system)];
+  if (dependencies.length === 0) {
     return specs;
   }
-  const { lostResponses, delay, stubErrors, kill } = faults;
-  // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the
-  // other nemeses start at 100%.
-  const percentOfPeriod = (percent: number): string =>
-    `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
-  return [
-    ...(system.failoverMs === undefined ? [lostResponses, ...specs] : [...specs, lostResponses]),
-    delay,
-    ...stubErrors,
-    ...(kill === null || specs.length === 0
-      ? []
-      : [withNemesisOptions(kill, { at: percentOfPeriod(85), for: percentOfPeriod(10) })]),
-  ];
-}
+  const ifSurvived = (name: string, faultOptions: NemesisSpec['options']) =>
+    maySurvive(system, options, name) ? [nemesisSpec(name, faultOptions)] : [];
 
-/**
- * The default faults for a system's dependencies, such as a database. Null if there are none, or if
- * the system sets `survives`. Lost responses force retries, which expose most bugs in such systems.
- * Slow links make more requests overlap. `kill` is null unless a dependency is durable.
- */
-function dependencyFaults(system: SystemDefinition) {
-  const dependencies = [...dependenciesOf(system)];
-  if (dependencies.length === 0 || system.survives !== undefined) {
-    return null;
-  }
+  // Lost responses force retries, which expose most bugs. Slow links make more requests overlap.
   const nodes = dependencies.map(([name]) => name).join('+');
+  const lostResponses = ifSurvived('network', { fault: 'drop-responses', nodes });
+  const needsStubErrors = stubsOf(system).length > 0 && !specs.some(({ name }) => name === httpErrors.name);
+
   // Workers stay up, so that they have to cope with the outage.
   const durable = dependencies
     .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'kill'))
     .map(([name]) => name);
-  return {
-    lostResponses: nemesisSpec('network', { fault: 'drop-responses', nodes }),
-    delay: nemesisSpec('network', { fault: 'delay', nodes }),
-    stubErrors: stubsOf(system).length === 0 ? [] : [nemesisSpec(httpErrors.name)],
-    kill: durable.length === 0 ? null : nemesisSpec('kill', { nodes: durable.join('+') }),
-  };
+  // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the
+  // other nemeses start at 100%.
+  const percentOfPeriod = (percent: number): string =>
+    `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
+  const kill = { nodes: durable.join('+'), at: percentOfPeriod(85), for: percentOfPeriod(10) };
+
+  return [
+    ...(system.failoverMs === undefined ? [...lostResponses, ...specs] : [...specs, ...lostResponses]),
+    ...ifSurvived('network', { fault: 'delay', nodes }),
+    ...(needsStubErrors ? ifSurvived(httpErrors.name, {}) : []),
+    ...(durable.length > 0 && specs.length > 0 ? ifSurvived('kill', kill) : []),
+  ];
 }
 
 /**

@@ -1,10 +1,11 @@
 // The table of scenarios, from which every run gets the faults and load that the user left open.
 // Consecutive seeds take turns at the rows that apply, by weight (rotation.ts). Seed 1 gets the
-// first. To add a scenario, add a row here and in docs/reference/faults.md.
+// first. To add a scenario, add a row here and in docs/reference/faults.md. A system may add rows
+// of its own (system-scenarios.ts).
 //
-// Weights count runs, whose costs differ. With the tuned weights, the built-in node spends about
-// four fifths of its CPU time on dense faults, and the rest on long faults and heavy loads. After a
-// change, measure with `npm run mutants`.
+// Weights count runs, whose costs differ. A system with a leader spends about four fifths of its
+// CPU time on dense faults, and the rest on long faults and heavy loads. After a change, measure
+// with `npm run mutants`.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { optionalDependenciesOf } from '../../system/dependencies.ts';
@@ -19,21 +20,19 @@ import {
   dense,
   diskErrors,
   longOutage,
-  oldDirectory,
   plannedChanges,
+  stalledLinks,
   tornWrites,
-  underSteadyLoad,
 } from './dense.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
-import { calm, divergedLogs, heavyLoad, mixed } from './random-faults.ts';
-import { hasSpareReplica, type Scenario, type ScenarioContext } from './scenario.ts';
+import { calm, heavyLoad, mixed } from './random-faults.ts';
+import { hasDependencies, type Scenario, type ScenarioContext } from './scenario.ts';
 import {
   allResets,
   dependencyRestart,
   deployment,
   hasCommits,
   hasConnections,
-  hasDependencies,
   mayRace,
   mixedResets,
   optionalOutage,
@@ -54,30 +53,6 @@ import {
   standard,
 } from './single-runs.ts';
 
-const slowApplication = underSteadyLoad(
-  30,
-  {
-    'apply-delay': '10ms',
-    'snapshot-every': '25',
-    limits: 'maxUnappliedBytes=2500,maxEntriesPerMessage=3,maxInflightMessages=4,segmentBytes=4000',
-  },
-  ['transfer:hops=1', 'kill:target=leader:signal=term', 'network:target=one:fault=reorder:percent=30'],
-);
-
-// The backlog outlasts the transfer of a snapshot, and the timeouts outlast the backlog.
-const slowRestores = underSteadyLoad(
-  45,
-  {
-    application: 'disk',
-    heartbeat: '125ms',
-    'apply-delay': '15ms',
-    'snapshot-every': '25',
-    limits: 'maxUnappliedBytes=11000',
-    padding: '0',
-  },
-  ['transfer:hops=1', 'kill:target=leader:signal=term'],
-);
-
 export const scenarios: readonly Scenario[] = [
   // Single runs, and series in Docker.
   {
@@ -91,7 +66,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'full-speed',
     summary: 'many busy clients and short-lived keys, without faults',
     mode: 'single',
-    applies: isUntunedInDocker,
+    needs: ['docker'],
     weight: 1,
     plan: fullSpeed,
   },
@@ -100,7 +75,7 @@ export const scenarios: readonly Scenario[] = [
     summary:
       'the leader, or else any node, pauses for longer than a lease, and half of the clients wait for it; then replicas get diverged logs',
     mode: 'single',
-    applies: isUntunedInDocker,
+    needs: ['docker'],
     weight: 1,
     plan: pauses,
   },
@@ -108,7 +83,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'crashes',
     summary: 'kills all nodes at once, starting early in the run; the cluster idles before the final reads',
     mode: 'single',
-    applies: isUntunedInDocker,
+    needs: ['docker'],
     weight: 1,
     plan: crashes,
   },
@@ -116,7 +91,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'partitions',
     summary: 'partitions of every shape, and long-lived keys; then each new leader is cut off at once',
     mode: 'single',
-    applies: isUntunedInDocker,
+    needs: ['docker'],
     weight: 1,
     plan: partitions,
   },
@@ -124,7 +99,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'actions',
     summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
     mode: 'single',
-    applies: (context) => context.backend === 'docker' && allowedActions(context).length > 0,
+    needs: ['docker'],
+    applies: (context) => allowedActions(context).length > 0,
     weight: 1,
     plan: interruptedActions,
   },
@@ -132,7 +108,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'catch-up',
     summary: 'each node in turn falls far behind, and returns to many readers',
     mode: 'single',
-    applies: (context) => isUntunedInDocker(context) && hasSpareReplica(context),
+    needs: ['docker', 'replicas'],
     weight: 1,
     plan: catchUp,
   },
@@ -140,7 +116,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'smallest-cluster',
     summary: 'as few nodes as the system allows, which crash again and again',
     mode: 'single',
-    applies: (context) => isUntunedInDocker(context) && mayShrinkCluster(context),
+    needs: ['docker'],
+    applies: mayShrinkCluster,
     weight: 1,
     plan: smallestCluster,
   },
@@ -151,98 +128,84 @@ export const scenarios: readonly Scenario[] = [
     summary: 'the faults that are known to expose the planted bug',
     mode: 'swarm',
     applies: ({ bug, given }) => bug !== undefined && given.nemeses === undefined,
-    weight: 'half',
+    weight: 160,
     systemOptions: ({ bug }) => bug?.options ?? {},
     plan: ({ bug }) => ({ nemeses: bug?.nemeses.map(parseNemesis) ?? [] }),
   },
 
-  // Swarms of replicated systems. With tuned timeouts, dense faults make logs diverge anyway.
+  // Swarms of replicated systems.
   {
     name: 'dense',
     summary: 'many short faults of a few kinds, which start at steps of the protocol',
     mode: 'swarm',
-    applies: (context) => hasSpareReplica(context) && allowsDenseFaults(context),
-    weight: 3,
-    tunedWeight: 20,
+    needs: ['replicas', 'status'],
+    applies: allowsDenseFaults,
+    weight: 20,
     isDense: true,
     plan: dense,
+  },
+  {
+    name: 'short-faults',
+    summary: 'many short faults of a few kinds, at random times',
+    mode: 'swarm',
+    needs: ['replicas'],
+    // Without a status, faults cannot aim at leaders or steps, so they deserve fewer runs.
+    applies: (context) => context.system.status === undefined && allowsDenseFaults(context),
+    weight: 3,
+    isDense: true,
+    plan: dense,
+  },
+  {
+    name: 'stalled-links',
+    summary: 'messages take about as long as an election, while nodes crash and restart at once',
+    mode: 'swarm',
+    needs: ['replicas', 'status'],
+    applies: (context) => allows(context, 'network'),
+    weight: 10,
+    isDense: true,
+    plan: stalledLinks,
   },
   {
     name: 'late-messages',
     summary: 'messages are delayed and reordered while the leadership moves back and forth',
     mode: 'swarm',
-    weight: 0,
-    tunedWeight: 20,
+    needs: ['replicas', 'status'],
+    weight: 20,
     ...combining(['network:target=one:fault=reorder:percent=30'], ['transfer:hops=3']),
   },
   {
     name: 'log-repairs',
-    summary: 'leaders are cut off again and again, and without snapshots their logs are repaired entry by entry',
+    summary: 'leaders are cut off again and again, so that their logs must be repaired',
     mode: 'swarm',
-    weight: 0,
-    tunedWeight: 12,
-    systemOptions: snapshotsEvery('never'),
+    needs: ['replicas', 'status'],
+    weight: 12,
     ...combining(['partition:shape=isolate-leader']),
   },
   {
-    name: 'interrupted-snapshots',
-    summary: 'leaders and followers fail while they transfer and install snapshots',
+    name: 'interrupted-catch-ups',
+    summary: 'single nodes fail again and again, while they or others catch up',
     mode: 'swarm',
-    weight: 0,
-    tunedWeight: 16,
-    systemOptions: snapshotsEvery('4'),
+    needs: ['replicas', 'status'],
+    weight: 16,
     ...combining(['kill:target=one', 'power:target=one', 'partition:shape=isolate-one']),
   },
   {
     name: 'interrupted-changes',
     summary: 'nodes are cut off in the middle of membership changes',
     mode: 'swarm',
-    weight: 0,
-    tunedWeight: 16,
+    needs: ['replicas', 'status'],
+    weight: 16,
     ...combining(
       ['membership:target=one:shape=replace', 'membership:target=one:shape=demote', 'membership:shape=churn'],
       ['partition:shape=isolate-one'],
     ),
   },
   {
-    name: 'slow-application',
-    summary: 'one node applies more slowly than the others commit, while leaders hand over or messages are late',
-    mode: 'swarm',
-    weight: 0,
-    tunedWeight: 4,
-    ...slowApplication,
-    applies: (context) => slowApplication.applies(context) && context.options['application'] !== 'deliveries',
-  },
-  {
-    name: 'slow-restores',
-    summary: 'new leaders send snapshots to a slow node, where they queue up behind messages, reads and retries',
-    mode: 'swarm',
-    weight: 0,
-    tunedWeight: 4,
-    ...slowRestores,
-    // The application `disk` may lack the code of a planted bug.
-    applies: (context) =>
-      slowRestores.applies(context) && context.bug === undefined && context.options['application'] !== 'deliveries',
-  },
-  {
-    name: 'slow-catch-up',
-    summary: 'under steady writes, a snapshot takes longer to send than the leader takes to make the next ones',
-    mode: 'swarm',
-    weight: 0,
-    tunedWeight: 4,
-    ...underSteadyLoad(12, { 'snapshot-every': '4' }, [
-      'partition:shape=isolate-one',
-      'kill:target=one',
-      'membership:target=one:shape=replace',
-      'network:target=one:fault=bandwidth:bandwidth=8',
-    ]),
-  },
-  {
     name: 'careless-operators',
     summary: 'operators change the members through all nodes at once, while some are down or cut off',
     mode: 'swarm',
-    weight: 0,
-    tunedWeight: 7,
+    needs: ['replicas', 'status'],
+    weight: 7,
     ...combining(
       ['membership:target=one:shape=concurrent'],
       ['partition:shape=isolate-one', 'partition:shape=isolate-leader', 'kill:target=one'],
@@ -252,28 +215,18 @@ export const scenarios: readonly Scenario[] = [
     name: 'absent-member',
     summary: 'a node misses several membership changes, and is asked for outdated ones as it returns',
     mode: 'swarm',
-    weight: 0,
-    tunedWeight: 3,
+    needs: ['replicas', 'status'],
+    weight: 3,
     ...combining(['membership:target=one:shape=absent']),
-    applies: (context) => hasSpareReplica(context) && allows(context, 'membership') && allows(context, 'partition'),
-  },
-  {
-    name: 'old-directory',
-    summary: 'a follower restarts on an earlier copy of its disk',
-    mode: 'swarm',
-    applies: (context) => hasSpareReplica(context) && allows(context, 'disk'),
-    weight: 0,
-    tunedWeight: 2,
-    isDense: true,
-    plan: oldDirectory,
+    applies: (context) => allows(context, 'membership') && allows(context, 'partition'),
   },
   {
     name: 'disk-errors',
     summary: 'reads, writes and syncs fail for a moment',
     mode: 'swarm',
-    applies: (context) => hasSpareReplica(context) && allows(context, 'disk'),
-    weight: 0,
-    tunedWeight: 8,
+    needs: ['replicas', 'status'],
+    applies: (context) => allows(context, 'disk'),
+    weight: 8,
     isDense: true,
     plan: diskErrors,
   },
@@ -281,9 +234,9 @@ export const scenarios: readonly Scenario[] = [
     name: 'planned-changes',
     summary: 'many leadership transfers or membership changes, and no other faults',
     mode: 'swarm',
-    applies: (context) => hasSpareReplica(context) && allowsPlannedChanges(context),
-    weight: 1,
-    tunedWeight: 8,
+    needs: ['replicas'],
+    applies: allowsPlannedChanges,
+    weight: 8,
     isDense: true,
     plan: plannedChanges,
   },
@@ -291,9 +244,9 @@ export const scenarios: readonly Scenario[] = [
     name: 'torn-writes',
     summary: 'many power cuts in the middle of writes',
     mode: 'swarm',
-    applies: (context) => hasSpareReplica(context) && allows(context, 'power'),
-    weight: 1,
-    tunedWeight: 6,
+    needs: ['replicas'],
+    applies: (context) => allows(context, 'power'),
+    weight: 6,
     isDense: true,
     plan: tornWrites,
   },
@@ -301,28 +254,18 @@ export const scenarios: readonly Scenario[] = [
     name: 'long-outage',
     summary: 'one fault outlasts the timeouts of connections and requests, and then the cluster must recover',
     mode: 'swarm',
-    applies: (context) => hasSpareReplica(context) && allowsDenseFaults(context),
-    weight: 0,
-    tunedWeight: 10,
+    needs: ['replicas', 'status'],
+    applies: allowsDenseFaults,
+    weight: 10,
     isDense: true,
     plan: longOutage,
-  },
-  {
-    name: 'diverged-logs',
-    summary: 'an isolated leader with many clients collects entries that its successor must replace',
-    mode: 'swarm',
-    applies: (context) =>
-      hasSpareReplica(context) && context.system.status !== undefined && allows(context, 'partition'),
-    weight: 3,
-    tunedWeight: 0,
-    plan: divergedLogs,
   },
   {
     name: 'hard-cases',
     summary: "Raft's hard cases, played with partitions, pauses and kills at the cluster's pace",
     mode: 'swarm',
     applies: allowsHardCases,
-    weight: 1,
+    weight: 2,
     plan: hardCases,
   },
 
@@ -339,7 +282,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'drop-responses',
     summary: 'connections to dependencies are reset in place of a response',
     mode: 'swarm',
-    applies: mayResetDependencies,
+    needs: ['dependencies'],
+    applies: mayReset,
     weight: 1,
     plan: (turn) => resets(turn, ['drop-responses']),
   },
@@ -347,7 +291,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'cut-responses',
     summary: 'connections to dependencies are reset in the middle of a response',
     mode: 'swarm',
-    applies: mayResetDependencies,
+    needs: ['dependencies'],
+    applies: mayReset,
     weight: 1,
     plan: (turn) => resets(turn, ['cut-responses']),
   },
@@ -355,7 +300,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'reset-handshakes',
     summary: 'new connections to dependencies are reset',
     mode: 'swarm',
-    applies: mayResetDependencies,
+    needs: ['dependencies'],
+    applies: mayReset,
     weight: 1,
     plan: (turn) => resets(turn, ['reset-handshakes']),
   },
@@ -379,7 +325,8 @@ export const scenarios: readonly Scenario[] = [
     name: 'refusing-outage',
     summary: 'a dependency refuses connections for 20 to 120 s',
     mode: 'swarm',
-    applies: (context) => hasDependencies(context) && isLoadOpen(context),
+    needs: ['dependencies'],
+    applies: isLoadOpen,
     weight: 1,
     plan: (turn) => outage(turn, 'refusing'),
   },
@@ -387,7 +334,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'drop-commits',
     summary: 'a database commits, but its acknowledgement is lost',
     mode: 'swarm',
-    applies: (context) => mayResetDependencies(context) && hasCommits(context),
+    applies: (context) => mayReset(context) && hasCommits(context),
     weight: 1,
     plan: (turn) => resets(turn, ['drop-commits']),
   },
@@ -395,6 +342,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'all-resets',
     summary: 'all kinds of connection resets at once',
     mode: 'swarm',
+    needs: ['dependencies'],
     applies: (context) => mayReset(context) && !hasCommits(context),
     weight: 1,
     plan: allResets,
@@ -403,13 +351,14 @@ export const scenarios: readonly Scenario[] = [
     name: 'reset-idle',
     summary: 'idle connections to dependencies are reset, under a light load',
     mode: 'swarm',
-    applies: mayResetDependencies,
+    needs: ['dependencies'],
+    applies: mayReset,
     weight: 1,
     plan: (turn) => ({ ...resets(turn, ['reset-idle']), rate: 10 }),
   },
   {
     name: 'mixed-resets',
-    summary: 'two kinds of connection resets, and random other faults',
+    summary: 'several kinds of connection resets, and random other faults',
     mode: 'swarm',
     applies: mayReset,
     weight: 1,
@@ -455,7 +404,6 @@ export const scenarios: readonly Scenario[] = [
     summary: 'a random subset of the faults, overlapping',
     mode: 'swarm',
     weight: 3,
-    tunedWeight: 2,
     plan: mixed,
   },
   {
@@ -483,18 +431,10 @@ export function findScenario(name: string | undefined): Scenario | undefined {
   return scenarios.find((scenario) => scenario.name === name);
 }
 
-/** For example, `calm: long faults of one kind, ...`. An unknown scenario has only its name. */
+/** For example, `calm: long faults of one kind, ...`. A system's own has only its name. */
 export function describeScenario(name: string): string {
-  const scenario = findScenario(name);
-  return scenario === undefined ? name : `${name}: ${scenario.summary}`;
-}
-
-function snapshotsEvery(entries: string): NonNullable<Scenario['systemOptions']> {
-  return ({ options }) => ('snapshot-every' in options ? { 'snapshot-every': entries } : {});
-}
-
-function isUntunedInDocker({ backend, system }: ScenarioContext): boolean {
-  return backend === 'docker' && system.tuning?.defaults === undefined;
+  const summary = findScenario(name)?.summary;
+  return summary === undefined ? name : `${name}: ${summary}`;
 }
 
 function mayShrinkCluster({ system, nodeCount }: ScenarioContext): boolean {
@@ -508,10 +448,6 @@ function hasCostlyRequests(context: ScenarioContext): boolean {
 
 function mayReset(context: ScenarioContext): boolean {
   return hasConnections(context) && allows(context, 'network');
-}
-
-function mayResetDependencies(context: ScenarioContext): boolean {
-  return hasDependencies(context) && allows(context, 'network');
 }
 
 /** A long outage needs its own duration and rate. */

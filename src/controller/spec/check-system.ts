@@ -1,13 +1,16 @@
 import { closestMatch, didYouMean, UsageError } from '../../base/errors.ts';
+import { nodeNames } from '../../base/node-names.ts';
 import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
 import { createNemesis, fitsClusterSize, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { clusterChangeNames } from '../../system/actions.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
+import { canBeSimulated } from '../../system/backends.ts';
+import type { ScenarioDefinition, SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
+import { listedFaults, listedScenarios } from '../../system/scenarios.ts';
 import type { Workload } from '../../workload/workload.ts';
-import { workloads } from '../../workload/workloads.ts';
+import { clientOpener, getWorkload, workloads } from '../../workload/workloads.ts';
 
 /** The run settings that a system's definition is validated against. */
 interface RunContext {
@@ -42,10 +45,13 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
 
   const known = [...workloads, run.workload];
   checkField('survives', () => {
-    for (const spec of system.survives ?? []) {
+    for (const spec of listedFaults(system, run.options) ?? []) {
       checkSurvives(parseNemesis(spec), system, run);
     }
   });
+  for (const scenario of listedScenarios(system, run.options)) {
+    checkField(`the scenario ${scenario.name}`, () => checkScenario(scenario, system, run));
+  }
   for (const [name, { survives = [] }] of dependenciesOf(system)) {
     checkField(`dependencies.${name}.survives`, () => survives.map((nemesis) => getNemesisKind(nemesis)));
   }
@@ -91,6 +97,29 @@ function checkSurvives(spec: NemesisSpec, system: SystemDefinition, { nodes, opt
   const dependsOnOptions = field === 'upgradeTo' && system.upgradeTo !== undefined;
   if (field && !dependsOnOptions) {
     throw badSystem(`the nemesis ${name} needs ${field}`, `Add it, or remove ${name}.`);
+  }
+}
+
+function checkScenario(
+  { faults, options = {}, workload }: ScenarioDefinition,
+  system: SystemDefinition,
+  run: RunContext,
+): void {
+  if (!canBeSimulated(system)) {
+    throw badSystem('it is for swarms, but the system cannot be simulated', 'Pass its faults with --nemesis instead.');
+  }
+  // A swarm looks for a cluster that is large enough, so the size of this one must not matter.
+  const nodes = [...new Set([...run.nodes, ...nodeNames(system.nodes ?? 5)])];
+  for (const fault of faults.flat()) {
+    checkSurvives(parseNemesis(fault), system, { ...run, nodes });
+  }
+  for (const [name, value] of Object.entries(options)) {
+    if (!Object.hasOwn(run.options, name) || system.options?.[name]?.values?.includes(value) === false) {
+      throw badSystem(`the system has no option ${name} with the value ${value}`, 'Declare it in `options`.');
+    }
+  }
+  if (workload !== undefined && clientOpener(getWorkload(workload), system) === undefined) {
+    throw badSystem(`the system has no client for the workload ${workload}`, 'Add it to `clients`.');
   }
 }
 

@@ -26,10 +26,6 @@ export interface Definitions {
   readonly userNemeses?: UserNemeses | undefined;
 }
 
-export function isBuiltIn(spec: RunSpec): boolean {
-  return findSystem(spec) !== undefined;
-}
-
 function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefinition | undefined {
   return loaded ?? builtInSystems.find(({ name }) => system.module === null && name === system.name);
 }

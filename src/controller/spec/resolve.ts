@@ -23,7 +23,7 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { survivesFullRestart } from '../scenarios/allowed-faults.ts';
-import { fallbackSlot, planAvailable, rotationOf, slotOf } from '../scenarios/rotation.ts';
+import { fallbackSlot, planAvailable, rotationOf, type Slot, slotOf } from '../scenarios/rotation.ts';
 import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { checkSystem } from './check-system.ts';
@@ -80,8 +80,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
 
   // How it is tested: the faults and the load.
   const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
-  const slot = request.isSeries ? slotOf(context, seed) : fallbackSlot(context, seed);
-  const plan = chosenNemeses === undefined ? planAvailable(slot, context, missing) : undefined;
+  const plan = chosenNemeses === undefined ? planAvailable(slotOfRun(request, context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
@@ -124,6 +123,10 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   return spec;
 }
 
+function slotOfRun({ isSeries }: RunRequest, context: ScenarioContext, seed: number): Slot {
+  return isSeries ? slotOf(context, seed) : fallbackSlot(context, seed);
+}
+
 /** The names of the options that differ from their defaults, or that the planted bug presets. */
 function overriddenOptions(system: SystemDefinition, options: SystemOptions, bug: BugPreset | undefined): string[] {
   const preset = bug?.options ?? {};
@@ -136,8 +139,8 @@ function clientCounts(
   { readersPerNode = 1 }: Workload,
 ): Pick<RunSpec, 'concurrency' | 'readers'> {
   const total = (clients: ClientCount) => ('count' in clients ? clients.count : clients.perNode * nodeCount);
-  const tuned = request.system.definition.tuning?.defaults;
-  const defaultCount = tuned ? tuned.clientsPerNode * nodeCount : Math.max(minDefaultClients, 2 * nodeCount);
+  const perNode = request.system.definition.tuning?.defaults?.clientsPerNode;
+  const defaultCount = perNode ? perNode * nodeCount : Math.max(minDefaultClients, 2 * nodeCount);
 
   const concurrency = total(request.concurrency ?? { count: defaultCount });
   const readers = total(request.readers ?? { perNode: concurrency < nodeCount ? 0 : readersPerNode });
@@ -175,8 +178,8 @@ export function scenariosNeedingOwnLoad(request: RunRequest): readonly string[] 
   }
   const context = scenarioContext(request, 'swarm');
   const { rate: _rate, timeLimitMs: _timeLimitMs, ...given } = request;
-  const kept = rotationOf(context);
-  const skipped = rotationOf({ ...context, given }).filter((scenario) => !kept.includes(scenario));
+  const kept = rotationOf(context).map(({ name }) => name);
+  const skipped = rotationOf({ ...context, given }).filter(({ name }) => !kept.includes(name));
   return [...new Set(skipped.map(({ name }) => name))];
 }
 
@@ -267,7 +270,8 @@ export function requireBackend(
  * the main program or a dependency.
  */
 function describeMissing(system: SystemDefinition, ...fields: readonly ('image' | 'program' | 'simulate')[]): string {
-  const hasNone = (program: Dependency): boolean => fields.every((field) => program[field] === undefined);
+  const hasNone = (program: Pick<Dependency, (typeof fields)[number]>): boolean =>
+    fields.every((field) => program[field] === undefined);
   const dependency = [...dependenciesOf(system)].find(([, candidate]) => hasNone(candidate))?.[0];
   const subject = hasNone(system) ? 'its module' : `its dependency ${dependency}`;
   return `${subject} has no \`${fields[0]}\``;
@@ -303,7 +307,8 @@ function systemSpec(
 
   // Many Node.js services rely on a single instance or database, and cannot serve clients while
   // that is down.
-  const assumedFailoverMs = definition.program === undefined && timing === null ? defaultFailoverMs : null;
+  const failsOver = kindOf(definition) === 'replicated' || definition.program === undefined;
+  const assumedFailoverMs = failsOver && timing === null ? defaultFailoverMs : null;
   const { failoverMs = assumedFailoverMs, expectedErrors = [] } = definition;
 
   return {

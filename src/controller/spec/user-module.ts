@@ -117,7 +117,7 @@ export async function prepareSystem(input: SystemDefinition, name: string, file:
 
 /** The program and image of a system or dependency, with paths made absolute. */
 function resolveFiles(
-  { program, image, prepare }: Dependency,
+  { program, image, prepare }: Omit<Dependency, 'survives'>,
   folder: string,
   module: string,
 ): Pick<Dependency, 'program' | 'image' | 'prepare'> {

@@ -6,6 +6,7 @@ import { findLeader, nodeStatus } from '../../cluster/status.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
+import { listedFaults } from '../../system/scenarios.ts';
 import { type ActionTarget, createActionFault, innerFaults } from '../actions/action-fault.ts';
 import { pointsOf } from '../actions/action-points.ts';
 import { queryLeader } from '../inject.ts';
@@ -34,8 +35,7 @@ export const action: NemesisKind = {
   isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
   // Compose services have no launcher unless their user has added it.
   usesBreakpoints: (options, system) =>
-    demandsStrikes(options) ||
-    (!('fault' in options) && existingNodesOf(system) === null && survivedFaults(system).length > 0),
+    demandsStrikes(options) || (!('fault' in options) && existingNodesOf(system) === null && maySurviveStrikes(system)),
   injectsFaults: ({ fault }) => fault !== 'none',
   createFault: createActionFault,
   randomOptions: () => ({}),
@@ -82,7 +82,7 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
     names ??= new ShuffledCycle(allowedChoices(options, 'name', [...nodeActionsOf(cluster.system).keys()]), random);
     faults ??= new ShuffledCycle<FaultChoice>(
       fixedFault === undefined
-        ? [...(cluster.breakpoints ? survivedFaults(cluster.system) : []), 'none']
+        ? [...(cluster.breakpoints ? survivedFaults(listedFaults(cluster.system, cluster.plan.options)) : []), 'none']
         : [fixedFault],
       random,
     );
@@ -118,11 +118,16 @@ async function currentLeader(cluster: Cluster, { knownLeader }: NemesisContext):
   return knownLeader === undefined ? ((await queryLeader({ cluster })).leader ?? null) : knownLeader();
 }
 
+/** Whether the system survives a fault inside an action, at least with some of its options. */
+function maySurviveStrikes({ survives }: SystemDefinition): boolean {
+  return typeof survives === 'function' || survivedFaults(survives).length > 0;
+}
+
 /**
  * Crashes find the most, so they get most turns. A limited claim such as `kill:target=one` allows
  * none, because that nemesis may have another node down at the time.
  */
-function survivedFaults({ survives = ['kill', 'pause'] }: SystemDefinition): readonly FaultChoice[] {
+function survivedFaults(survives: readonly string[] = ['kill', 'pause']): readonly FaultChoice[] {
   const turns = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;
   return turns.filter((fault) => survives.includes(fault));
 }

@@ -76,7 +76,7 @@ export function rollingRestart(
 export async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { plan, system } = cluster;
   const { ready = {} } = system;
-  const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs);
+  const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs, undefined, true);
 
   const { state, connection } = await cluster.observe(node);
   const serving = servingNodes(cluster);

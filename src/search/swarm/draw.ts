@@ -8,11 +8,13 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import { isSchedulable, survivesFullRestart } from '../../controller/scenarios/allowed-faults.ts';
 import { drawRate } from '../../controller/scenarios/random-faults.ts';
 import { type NamedPlan, planTurn, type Slot, slotOf } from '../../controller/scenarios/rotation.ts';
+import { isApplicable, type ScenarioContext } from '../../controller/scenarios/scenario.ts';
 import { type RunRequest, resolveSpec, scenarioContext } from '../../controller/spec/resolve.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { listedFaults } from '../../system/scenarios.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
@@ -36,12 +38,12 @@ export function drawSpec(request: RunRequest, seed: number): RunSpec {
   const fixedCount = request.nodeCount ?? context.system.nodes;
   const drawnCounts = [isDense ? denseNodeCounts : [], usualNodeCounts].flatMap(random.fork('nodes').shuffle);
   const nodeCounts = [...new Set(fixedCount === undefined ? drawnCounts : [fixedCount])].filter(
-    (nodeCount) => slot?.scenario.applies?.({ ...context, nodeCount }) ?? true,
+    (nodeCount) => slot === null || isApplicable(slot.scenario, { ...context, nodeCount }),
   );
   const spec = firstFeasible(nodeCounts, (nodeCount) =>
     drawForCluster({ ...request, nodeCount, systemOptions }, slot, random, seed),
   );
-  requireRandomFaults(request);
+  requireRandomFaults(context);
   return spec;
 }
 
@@ -80,7 +82,8 @@ function drawForCluster(request: RunRequest, slot: Slot | null, random: Random, 
     sync = random.fork('sync latency').pick(syncLatenciesUs),
     read = random.fork('read latency').pick(readLatenciesUs),
   } = { ...plan.latencyUs, ...request.latencyUs };
-  const workload = request.workload?.definition ?? getWorkload(bug?.workload ?? drawWorkload(random, system));
+  const workload =
+    request.workload?.definition ?? getWorkload(bug?.workload ?? plan.workloadName ?? drawWorkload(random, system));
   const drawnOptions = swarm?.randomOptions(random, {
     bug: bug?.name ?? null,
     workload: workload.name,
@@ -114,8 +117,8 @@ function drawForCluster(request: RunRequest, slot: Slot | null, random: Random, 
 }
 
 /** A fault that the system claims to survive must not be skipped silently. */
-function requireRandomFaults({ system, nemeses }: RunRequest): void {
-  const { survives = [] } = system.definition;
+function requireRandomFaults({ system, options, given: { nemeses } }: ScenarioContext): void {
+  const survives = listedFaults(system, options) ?? [];
   const unsupported = survives.filter((fault) => getNemesisKind(parseNemesis(fault).name).randomOptions === undefined);
   if (nemeses === undefined && unsupported.length > 0) {
     throw new UsageError('bad-option', `survives: cannot generate random faults for ${unsupported.join(', ')}`, {
@@ -124,13 +127,14 @@ function requireRandomFaults({ system, nemeses }: RunRequest): void {
   }
 }
 
+/**
+ * Most runs get a workload for which a client was written. One that borrows the client, as
+ * `session-guarantees` does with that of `register`, checks less or calls fewer of its methods.
+ */
 function drawWorkload(random: Random, system: SystemDefinition): string {
-  const favored = system.tuning?.swarm?.favoredWorkload;
-  if (favored !== undefined && random.fork('sessions').integer(1, 10) === 1) {
-    return favored;
-  }
-  const all = supportedWorkloads(system);
-  return (all.length === 0 ? defaultWorkload(system) : random.fork('workload').pick(all)).name;
+  const mayBorrow = random.fork('borrowed client').integer(1, 4) === 1;
+  const candidates = supportedWorkloads(system).filter(({ client }) => mayBorrow || client === undefined);
+  return (candidates.length === 0 ? defaultWorkload(system) : random.fork('workload').pick(candidates)).name;
 }
 
 /**

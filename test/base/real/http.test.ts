@@ -88,7 +88,7 @@ describe('httpRequestClient', () => {
       'n1',
       {
         ...{ clock, clientAddress: () => address, reachableAddress: async () => address },
-        call: (_node, ...call) => requests.call(address, ...call),
+        call: (_node, request, timeoutMs, done) => requests.call(address, request, timeoutMs, done),
       },
       2000,
     );

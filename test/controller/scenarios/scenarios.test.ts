@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { rotationOf } from '../../../src/controller/scenarios/rotation.ts';
 import { scenarios } from '../../../src/controller/scenarios/table.ts';
 import { scenarioContext, scenariosNeedingOwnLoad } from '../../../src/controller/spec/resolve.ts';
+import { raft } from '../../../src/node/raft.ts';
 import { drawnSpecOf, nemesesIn, requestOf, type TestRequest } from '../../support/spec.ts';
 
 const program = { simulate: async () => undefined, port: 80 };
@@ -38,13 +39,64 @@ it.each([0, 1001, 2 ** 32 - 14])("has all of a service's scenarios in the 14 see
 
 it('gives a replicated system the dense faults that it survives, and a lone node none', () => {
   const system = systemWith({ kind: 'replicated', survives: ['pause:target=minority', 'kill:target=minority'] });
-  const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'dense');
+  const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'short-faults');
   expect(dense).not.toEqual([]);
   for (const spec of dense) {
     expect(spec.nemeses).toMatchObject([{ name: 'pause', options: { target: 'minority', every: 'dense' } }]);
   }
   expect(namesIn({ system })).not.toContain('torn-writes');
-  expect(namesIn({ system, nodeCount: 1 })).not.toContain('dense');
+  expect(namesIn({ system, nodeCount: 1 })).not.toContain('short-faults');
+});
+
+it("gives any system with the built-in node's capabilities its scenarios, in the same mix", () => {
+  const { scenarios: _own, ...tuned } = raft;
+  const { status, actions, options, survives } = raft;
+  const names = namesIn({ system: systemWith({ status, actions, options, survives }) });
+  expect(names).toEqual(namesIn({ system: systemWith(tuned) }));
+  expect(names).toEqual(expect.arrayContaining(['late-messages', 'log-repairs', 'long-outage', 'stalled-links']));
+});
+
+describe('a replicated program', () => {
+  const status = async () => ({ isLeader: true });
+  const specs = swarmOf({ system: systemWith({ program: 'a.js', status, clients: { register: () => ({}) } }) });
+
+  it('must fail over, and has no run of only resets, which may never affect peers', () => {
+    expect(specs[0]?.system.failoverMs).toBe(15_000);
+    expect(specs.map(({ scenario }) => scenario)).not.toContain('all-resets');
+  });
+
+  it("mostly gets its client's strongest workload", () => {
+    expect(specs.filter(({ workload }) => workload.name === 'register').length).toBeGreaterThan(0.7 * specs.length);
+  });
+});
+
+describe("a system's own scenario", () => {
+  const own = { name: 'own', weight: 2, faults: [['kill:target=one'], ['pause:at=1:for=1']], options: { size: '4' } };
+  const systemOf = (...scenarios: object[]) =>
+    systemWith({ options: { size: { summary: '', default: '9' } }, scenarios });
+
+  it('takes its turns with its faults, load and options', () => {
+    const system = systemOf({ ...own, rate: 7, timeLimitMs: 3000, clientsPerNode: 5 });
+    const specs = swarmOf({ system, nodeCount: 2 }).filter(({ scenario }) => scenario === 'own');
+    expect(specs).toHaveLength(2);
+    expect(specs[0]).toMatchObject({ rate: 7, timeLimitMs: 3000, concurrency: 10, system: { options: { size: '4' } } });
+    expect(nemesesIn(specs[0]!)).toEqual(['kill:target=one:every=dense', 'pause:at=1:for=1']);
+    expect(namesIn({ system, nemeses: ['kill'] })).not.toContain('own');
+  });
+
+  it('replaces the built-in one of its name', () => {
+    expect(namesIn({ system: systemOf({ name: 'calm', weight: 0, faults: [] }) })).not.toContain('calm');
+  });
+
+  it.each([
+    [{ name: 'mixed' }, 'mixed cannot be replaced'],
+    [{ faults: [['kil']] }, '"kil"'],
+    [{ faults: [['transfer']] }, 'needs actions.transferLeadership'],
+    [{ options: { sise: '1' } }, 'no option sise'],
+    [{ workload: 'bank' }, 'no client for the workload bank'],
+  ])('is refused with %j, also in a run of another scenario', (change, message) => {
+    expect(() => drawnSpecOf({ backend: 'sim', system: systemOf({ ...own, ...change }) }, 1)).toThrow(message);
+  });
 });
 
 describe('--nemesis in a swarm', () => {
@@ -56,7 +108,7 @@ describe('--nemesis in a swarm', () => {
       new Set([
         'dense',
         'log-repairs',
-        'interrupted-snapshots',
+        'interrupted-catch-ups',
         'long-outage',
         'slow-catch-up',
         'hard-cases',

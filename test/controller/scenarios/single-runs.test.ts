@@ -70,11 +70,10 @@ it('follows the pauses and partitions of a replicated system with faults that ai
   }
 });
 
-it('has no scenario if the user names the faults, and only one for the built-in system', () => {
+it('has no scenario if the user names the faults', () => {
   for (const options of series({ nemeses: ['kill'] })) {
     expect(options).toMatchObject({ rate: 100, opTimeoutMs: [2000, 2000] });
   }
-  expect(specOf({ backend: 'docker' }, 2).scenario).toBe('standard');
 });
 
 it.each([100, 5000, 33_333, 600_000])('respects user overrides, and fits its faults into %i ms', (timeLimitMs) => {
@@ -107,15 +106,25 @@ it('injects disk, power and clock faults only if `survives` lists them', () => {
   const builtInFaults = (overrides: TestRequest) =>
     machineFaults(specOf(overrides, 1)).map((spec) => spec.replace(/:at.*/, ''));
   expect(builtInFaults({ backend: 'docker' })).toEqual(['power', 'disk', 'clock']);
-  expect(builtInFaults({ backend: 'docker', systemOptions: { 'lease-clock-drift': '0.1' }, timeLimitMs: 100 })).toEqual(
-    ['power', 'disk', 'clock:fault=jump'],
-  );
+  expect(builtInFaults({ backend: 'docker', systemOptions: { 'lease-clock-drift': '0.1' } })).toEqual([
+    'power',
+    'disk',
+    'clock:fault=jump',
+  ]);
   expect(builtInFaults({ backend: 'sim' })).toEqual(['power', 'disk', 'clock']);
-  expect(builtInFaults({ backend: 'sim', timeLimitMs: 15_000 })).toEqual([]);
+  expect(builtInFaults({ backend: 'sim', timeLimitMs: 12_000 })).toEqual(['power']);
 });
 
-it('drops responses of dependencies in every scenario', () => {
-  const all = series({}, { dependencies: { db: { image: 'db:1', port: 1 } } });
+it('gives the built-in node the same series as others', () => {
+  expect(scenariosOf({ system: requestOf({ backend: 'docker' }).system })).toEqual(scenariosOf());
+});
+
+it.each(['service', 'replicated'] as const)('gives a %s the same runs if it lists the default faults', (kind) => {
+  expect(series({}, { kind, survives: ['partition', 'kill', 'pause'] })).toEqual(series({}, { kind }));
+});
+
+it.each([{}, { survives: ['network', 'kill'] }])('drops responses of dependencies in every scenario: %j', (claims) => {
+  const all = series({}, { ...claims, dependencies: { db: { image: 'db:1', port: 1 } } });
   expect(all.map((options) => nemesesIn(options)[0])).toEqual(all.map(() => 'network:fault=drop-responses:nodes=db'));
 });
 

@@ -1,0 +1,98 @@
+// The faults that the built-in node survives, and the scenarios that need its own options or
+// guarantees. Its swarms also get those of every system (controller/scenarios/table.ts).
+
+import type { ScenarioDefinition } from '../system/definition.ts';
+import type { SystemOptions } from '../system/tuning.ts';
+import { raftSettings } from './options.ts';
+
+export function raftFaults(options: SystemOptions): readonly string[] {
+  // Leases assume a bounded clock drift.
+  const clock = raftSettings(options).timing.leaseClockDrift === undefined ? 'clock' : 'clock:fault=jump';
+  return ['partition', 'kill', 'pause', 'power', 'disk', clock, 'membership', 'transfer', 'network', 'restart'];
+}
+
+export function raftScenarios(options: SystemOptions): readonly ScenarioDefinition[] {
+  const { timing, application, bug } = raftSettings(options);
+  const electionMs = Math.ceil(timing.electionTimeoutMs[0]);
+  const hasStateMachine = application !== 'deliveries';
+  // These runs are short, and their writes never pause for a node that is behind.
+  const steadyLoad = (operationsPerTimeout: number) => ({
+    rate: Math.ceil((1000 * operationsPerTimeout) / electionMs),
+    clientsPerNode: 4,
+    timeLimitMs: 20 * electionMs,
+  });
+  const rollback = (at: number, duration: number) =>
+    `disk:fault=rollback:at=${at * electionMs}ms:for=${duration * electionMs}ms`;
+
+  return [
+    // Without snapshots, logs are repaired entry by entry.
+    {
+      name: 'log-repairs',
+      weight: 12,
+      faults: [['partition:shape=isolate-leader']],
+      options: { 'snapshot-every': 'never' },
+    },
+    // With frequent snapshots, nodes fail while they transfer and install one.
+    {
+      name: 'interrupted-catch-ups',
+      weight: 16,
+      faults: [['kill:target=one', 'power:target=one', 'partition:shape=isolate-one']],
+      options: { 'snapshot-every': '4' },
+    },
+    // One node applies more slowly than the others commit.
+    {
+      name: 'slow-application',
+      weight: hasStateMachine ? 4 : 0,
+      faults: [['transfer:hops=1', 'kill:target=leader:signal=term', 'network:target=one:fault=reorder:percent=30']],
+      options: {
+        'apply-delay': '10ms',
+        'snapshot-every': '25',
+        limits: 'maxUnappliedBytes=2500,maxEntriesPerMessage=3,maxInflightMessages=4,segmentBytes=4000',
+      },
+      ...steadyLoad(30),
+    },
+    // New leaders send snapshots to a slow node. Its backlog outlasts their transfer, and the
+    // timeouts outlast the backlog. The application `disk` may lack the code of a planted bug.
+    {
+      name: 'slow-restores',
+      weight: hasStateMachine && bug === null ? 4 : 0,
+      faults: [['transfer:hops=1', 'kill:target=leader:signal=term']],
+      options: {
+        application: 'disk',
+        heartbeat: '125ms',
+        'apply-delay': '15ms',
+        'snapshot-every': '25',
+        limits: 'maxUnappliedBytes=11000',
+        padding: '0',
+      },
+      ...steadyLoad(45),
+    },
+    // A snapshot takes longer to send than the leader takes to make the next ones.
+    {
+      name: 'slow-catch-up',
+      weight: 4,
+      faults: [
+        [
+          'partition:shape=isolate-one',
+          'kill:target=one',
+          'membership:target=one:shape=replace',
+          'network:target=one:fault=bandwidth:bandwidth=8',
+        ],
+      ],
+      options: { 'snapshot-every': '4' },
+      ...steadyLoad(12),
+    },
+    // A follower restarts on an earlier copy of its disk, which ordinary Raft does not survive.
+    { name: 'old-directory', weight: 2, faults: [[rollback(5, 12), rollback(7, 8), rollback(10, 4)]] },
+    // No other workload reaches the limit on client sessions.
+    {
+      name: 'retried-messages',
+      weight: 10,
+      faults: [
+        ['partition', 'power', 'kill'],
+        ['pause', 'network', 'transfer', 'membership'],
+      ],
+      workload: 'sessions',
+    },
+  ];
+}
