@@ -1,6 +1,9 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import { withDirectory } from './cli/command-line.ts';
 
 const root = join(import.meta.dirname, '..');
 const load = (name: string) => import(join(root, `scripts/mutants/${name}.mjs`));
@@ -71,5 +74,44 @@ describe('mutants that share runs', () => {
     ['failed', 'unknown'],
   ])('are not found by a run that is %s with them and %s without', async (outcome, control) => {
     expect((await search((on) => (on.includes(1) ? outcome : control))).finds).toEqual({});
+  });
+});
+
+describe('subjects', () => {
+  it('have edits that still apply to the textbook Raft', async () => {
+    const { plant } = await load('subjects/textbook');
+    await withDirectory(async (folder) => expect(existsSync(plant(folder))).toBe(true));
+  });
+
+  it('replace only the rows of the page that were measured again', async () => {
+    const { writeSubjectRow } = await load('page');
+    const original = readFileSync(join(root, 'docs/mistakes.md'), 'utf8');
+    await withDirectory(async (folder) => {
+      const page = join(folder, 'mistakes.md');
+      const write = (subject: string, name: string, traces: string, seed: number) =>
+        writeSubjectRow(page, subject, ['a', 'b'], { name, traces, summary: '', trials: [{ verdict: 'valid', seed }] });
+      writeFileSync(page, original);
+      write('first', 'b', 'no', 1);
+      write('second', 'b', 'no', 2);
+      write('first', 'b', 'yes', 3);
+      write('first', 'a', 'no', 4);
+      write('first', 'b', 'no', 5);
+
+      const written = readFileSync(page, 'utf8');
+      expect(written.slice(0, original.length)).toBe(original);
+      expect(written.slice(original.length).match(/(?<=seed )\d/g)).toEqual(['4', '3', '5', '2']);
+    });
+  });
+
+  it('are invalid with a mistake, and valid without it', { tags: 'slow' }, async () => {
+    await withDirectory(async (folder) => {
+      const page = join(folder, 'mistakes.md');
+      const command = ['scripts/mutants/main.mjs', '--subject', 'library-app', '--page', page];
+      for (const args of [['local-read'], ['none', '--cpu-s', '1']]) {
+        const { status, stdout, stderr } = spawnSync(process.execPath, [...command, ...args], { cwd: root });
+        expect(status, `${stdout}${stderr}`).toBe(0);
+      }
+      expect(readFileSync(page, 'utf8')).toMatch(/^\| `none` .*\| valid .*\n\| `local-read` .*\| invalid /m);
+    });
   });
 });

@@ -1,14 +1,19 @@
-// Measures how soon the default swarm finds mutants of the Raft library, on one core, and writes
-// docs/mistakes.md. See `npm run mutants -- --help`. Needs `npm run build`. Exits with 1 if a swarm
-// misses a hand-written mistake, or if a run fails without any mutant.
+// Measures how soon the default swarm finds mutants of the Raft library, or which mistakes default
+// commands find in another system, and writes docs/mistakes.md. See `npm run mutants -- --help`.
+// Needs `npm run build`. Exits with 1 if a swarm misses a hand-written mistake of the library, or
+// if a run fails without any mutant.
 
-import { join } from 'node:path';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { loadCode } from '../../dist/controller/spec/user-module.js';
 import { swarm } from '../../dist/search/swarm/swarm.js';
-import { measure } from './measure.mjs';
+import { measure, print } from './measure.mjs';
 import { parseCommandLine } from './options.mjs';
-import { writeMechanical, writeMistakes } from './page.mjs';
+import { summarizeSingleRuns, writeMechanical, writeMistakes, writeSingleRuns } from './page.mjs';
 import { mistakes, root } from './planted.mjs';
+import { measureSingleRuns } from './single-runs.mjs';
+import { measureSubject } from './subject.mjs';
 import { mutantOf } from './switches.mjs';
 
 /** Swarms rarely or never reach the situation that these need. The page says so too. */
@@ -16,41 +21,72 @@ const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all'
 
 const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
 const product = { root, swarm, loadCode };
-const isChosen = ({ name }) => names.length === 0 || names.includes(name);
+const { firstSeeds = [1, 100_001, 200_001] } = options;
 
-const handWritten = set === 'mechanical' ? [] : mistakes.filter(isChosen).map((mistake) => mutantOf(root, mistake));
-const sample = await drawSample();
-const mechanical = sample.mutants.filter(isChosen);
-const unknown = names.filter((name) => ![...handWritten, ...mechanical].some((mutant) => mutant.name === name));
-if (unknown.length > 0) {
-  throw new Error(`no such mutant in this set and sample: ${unknown.join(', ')}`);
+const passed = await (options.subject === undefined
+  ? measureLibrary()
+  : withFolder((folder) => measureSubject(folder, { ...options, names, page })));
+process.exitCode = passed ? 0 : 1;
+
+async function measureLibrary() {
+  const isChosen = ({ name }) => names.length === 0 || names.includes(name);
+  const handWritten = set === 'mechanical' ? [] : mistakes.filter(isChosen).map((mistake) => mutantOf(root, mistake));
+  const sample = await drawSample(handWritten);
+  const mechanical = sample.mutants.filter(isChosen);
+  const unknown = names.filter((name) => ![...handWritten, ...mechanical].some((mutant) => mutant.name === name));
+  if (unknown.length > 0) {
+    throw new Error(`no such mutant in this set and sample: ${unknown.join(', ')}`);
+  }
+
+  const handWrittenPassed = handWritten.length === 0 || (await measureHandWritten(handWritten));
+  const mechanicalPassed = mechanical.length === 0 || (await measureMechanical(mechanical, sample.total));
+  return handWrittenPassed && mechanicalPassed;
 }
 
-if (handWritten.length > 0) {
-  const { results, alarms } = await measure(product, handWritten, { cpuS: 300, ...options });
+async function measureHandWritten(mutants) {
+  const { results, alarms } = await measure(product, mutants, { cpuS: 300, ...options, firstSeeds });
   if (!options.keepGoing) {
     writeMistakes(page, results);
   }
   const missed = results.filter(({ tallies }) => tallies.some(({ finds }) => finds.length === 0));
-  if (alarms.length > 0 || missed.some(({ name }) => !knownMisses.includes(name))) {
-    process.exitCode = 1;
-  }
+  return alarms.length === 0 && missed.every(({ name }) => knownMisses.includes(name));
 }
 
-if (mechanical.length > 0) {
-  const settings = { cpuS: 60, ...options };
-  const { results, alarms } = await measure(product, mechanical, settings);
+async function measureMechanical(mutants, total) {
+  const settings = { cpuS: 60, ...options, firstSeeds };
+  const { results, alarms } = await measure(product, mutants, settings);
   // Mutants that someone has named are no longer a sample.
-  if (!options.keepGoing && names.length === 0) {
-    writeMechanical(page, results, { ...settings, total: sample.total });
+  const writesPage = !options.keepGoing && names.length === 0;
+  if (writesPage) {
+    writeMechanical(page, results, { ...settings, total });
   }
-  if (alarms.length > 0) {
-    process.exitCode = 1;
+
+  if (options.singleRuns) {
+    const found = results.filter(({ tallies }) => tallies.some(({ finds }) => finds.length > 0));
+    const single = { ...options, seed: firstSeeds[0], dockerCount: options.docker ?? 0 };
+    const rows = await withFolder((folder) => measureSingleRuns(folder, found, single));
+    print(`# ${summarizeSingleRuns(rows)}`);
+    if (writesPage) {
+      writeSingleRuns(page, rows, single);
+    }
   }
+  return alarms.length === 0;
+}
+
+/** Calls `work` with a new folder, which is removed afterwards unless --runs-dir is given. */
+async function withFolder(work) {
+  const parent = resolve(options.runsDir ?? tmpdir());
+  mkdirSync(parent, { recursive: true });
+  const folder = mkdtempSync(join(parent, `mutants-${options.subject ?? set}-`));
+  if (options.runsDir === undefined) {
+    return work(folder).finally(() => rmSync(folder, { recursive: true }));
+  }
+  print(`# the runs are kept in ${join(folder, 'runs')}`);
+  return work(folder);
 }
 
 /** Stryker takes seconds, so it is loaded only if it is needed. */
-async function drawSample() {
+async function drawSample(handWritten) {
   if (set === 'hand-written' || (names.length > 0 && names.length === handWritten.length)) {
     return { mutants: [] };
   }

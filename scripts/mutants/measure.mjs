@@ -87,6 +87,6 @@ function printSummary({ tallies, unattributed }, { spentS }, { keepGoing }) {
   print(`# found ${found} of ${tallies.length}; ${unattributed} unattributed failures; ${cost}`);
 }
 
-function print(line) {
+export function print(line) {
   process.stdout.write(`${line.replaceAll('\n', ' ')}\n`);
 }
