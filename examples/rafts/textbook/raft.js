@@ -82,6 +82,7 @@ export class Raft {
       return;
     }
     this.#pendingReads.push({ query, done, round: ++this.#round });
+    this.#trace('read', { id: this.#round });
     this.#replicateToAll();
     this.#advance();
   }
@@ -250,7 +251,8 @@ export class Raft {
       return;
     }
     while (this.#pendingReads.length > 0 && this.#isConfirmed(this.#pendingReads[0])) {
-      const { query, done } = this.#pendingReads.shift();
+      const { query, done, round } = this.#pendingReads.shift();
+      this.#trace('read', { id: round, index: this.#commitIndex });
       done({ result: query(this.state) });
     }
   }

@@ -4,15 +4,10 @@
  *
  *   npx raft-chaos run --system examples/rafts/textbook/system.ts --backend sim --seeds 100
  *
- * With TRACES=no in the environment, the nodes write no traces, and only `status` and the clients'
- * results are checked.
+ * With `--option traces=no`, the nodes write no traces, and only `status` and the clients' results
+ * are checked.
  */
 import { defineSystem, NotLeader, raftTraces, type TestedNode } from 'raft-chaos';
-
-const { TRACES = 'yes' } = process.env;
-if (TRACES !== 'yes' && TRACES !== 'no') {
-  throw new Error(`the environment variable TRACES is "${TRACES}", but must be yes or no`);
-}
 
 async function call<Result>(node: TestedNode, path: string): Promise<Result> {
   const body = await node.post<{ result: Result } | { notLeader: string | null } | { unknown: true }>(path, {});
@@ -28,12 +23,13 @@ async function call<Result>(node: TestedNode, path: string): Promise<Result> {
 export default defineSystem({
   name: 'textbook',
   program: './server.js',
-  environment: () => ({ TRACES }),
+  options: { traces: { summary: 'whether the nodes write traces', default: 'yes', values: ['yes', 'no'] } },
+  environment: (_, { options }) => ({ TRACES: options.traces }),
   port: 8000,
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power', 'network'],
   status: (node) => node.get('/status'),
-  ...(TRACES === 'yes' && { observer: raftTraces() }),
+  observer: raftTraces({ when: ({ traces }) => traces === 'yes' }),
   clients: {
     broadcast: (node) => ({
       broadcast: (message) => call(node, `/broadcast/${message}`),

@@ -90,7 +90,10 @@ export function plant(folder, variants = mistakes) {
 
 export default {
   ...example,
-  options: { mistake: { summary: 'the planted mistake', default: 'none', values: ${JSON.stringify(names)} } },
+  options: {
+    ...example.options,
+    mistake: { summary: 'the planted mistake', default: 'none', values: ${JSON.stringify(names)} },
+  },
   environment: (node, cluster) => ({ ...example.environment(node, cluster), MISTAKE: cluster.options.mistake }),
 };
 `;

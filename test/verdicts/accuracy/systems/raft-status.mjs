@@ -9,6 +9,7 @@ export default defineSystem({
   name: 'raft-status',
   program: '../../../../examples/rafts/textbook/server.js',
   options: {
+    ...textbook.options,
     style: { summary: 'the variant', default: 'ok-stale-role', values: ['ok-stale-role', 'bad-two-leaders'] },
   },
   status: async (node, { options }) => {
