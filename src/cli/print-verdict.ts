@@ -83,6 +83,7 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
     ...errorNotes(run.errors),
     ...servers.map((server): Note => ['server', server]),
     ...abbreviate(unexplained, maxListed, describeOutage).map((text): Note => ['outage', `${text} (no fault)`]),
+    ...(valid === false ? [] : digest.missedCases).map((text): Note => ['missed', text]),
     ...digest.warnings.map((warning): Note => ['warning', warning]),
   ]);
 }

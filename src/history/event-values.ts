@@ -90,11 +90,11 @@ export const hardCase = v.object({
   name: v.string(),
   /** The situation in a few words, such as `n1 lags, then campaigns`. */
   title: v.string(),
-  /** Whether the nodes' status showed the situation. */
+  /** Whether the nodes' status or the clients showed the situation. */
   reached: v.boolean(),
   /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
   outcome: v.string(),
-  /** The names of its faults, in the order of their injection. */
+  /** The names of its faults, in the order of their injection. None if it was never played. */
   faults: strings,
 });
 export type HardCaseValue = ValueOf<typeof hardCase>;

@@ -13,7 +13,6 @@ import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
-import { hardCases as knownCases } from '../nemesis/paced/agenda.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
 import type { RunData } from './input.ts';
 
@@ -29,7 +28,9 @@ export interface RunDigest {
   }[];
   /** The run's warnings, except those about nodes that no fault hit. */
   readonly warnings: readonly string[];
-  /** The situations and kinds of faults that the run left out, in a few words each. */
+  /** The hard cases that were not reached, each with the reason. */
+  readonly missedCases: readonly string[];
+  /** The other situations and kinds of faults that the run left out, in a few words each. */
   readonly notTested: readonly string[];
   /** A command that tests more. */
   readonly nextCommand: string;
@@ -45,6 +46,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     activity: describeActivity(run, episodes),
     checks: checkLines(run),
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
+    missedCases: describeMissedCases(results),
     // A script has few faults by design.
     notTested: test.options.script === null ? [...untestedSituations(run, missed), ...kinds] : [],
     nextCommand: nextCommand(test, kinds),
@@ -52,12 +54,13 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
 }
 
 function describeActivity({ results: { faults, hardCases = [] }, operations }: RunData, episodes: readonly Episode[]) {
-  const reached = hardCases.filter((hardCase) => hardCase.reached).length;
+  const planned = new Set(hardCases.map(({ name }) => name)).size;
+  const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
   const parts = [
     describeFaults(faults),
-    reached > 0 && plural(reached, 'hard case'),
+    planned > 0 && `${reached} of ${plural(planned, 'hard case')}`,
     elections > 0 && plural(elections, 'election'),
     failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
   ];
@@ -162,12 +165,15 @@ function countDeposedReads(operations: readonly Operation[]): number {
   return count;
 }
 
-/** The names of the hard cases that were not reached, of the nemeses that played any. */
-export function unreachedCases({ hardCases = [], faults }: Results): string[] {
+/** Gives the reason of each case's last attempt. Cases with the same reason share a line. */
+function describeMissedCases({ hardCases = [] }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
-  const players = new Set(hardCases.flatMap((played) => played.faults.map((index) => faults[index]?.nemesis)));
-  const expected = knownCases.filter(({ nemeses }) => nemeses.some((nemesis) => players.has(nemesis)));
-  return [...new Set([...hardCases, ...expected].map(({ name }) => name))].filter((name) => !reached.has(name));
+  const reasons = new Map(hardCases.filter(({ name }) => !reached.has(name)).map(({ name, outcome }) => [name, outcome]));
+  return [...new Set(reasons.values())].map((reason) => {
+    const names = [...reasons.keys()].filter((name) => reasons.get(name) === reason);
+    const isAll = reached.size === 0 && names.length === reasons.size && names.length > 1;
+    return `${isAll ? 'all hard cases' : formatList(names)}: ${reason}`;
+  });
 }
 
 /** The default faults that the machine could not inject. */
@@ -181,7 +187,6 @@ function untestedSituations({ test, results, operations }: RunData, missed: read
   return [
     ...unavailableNames(results),
     ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
-    ...unreachedCases(results),
     ...subjects,
     ...(progress?.untested === true ? ['availability'] : []),
     ...(missed.length > 0 ? ['each fault on every node'] : []),

@@ -7,6 +7,7 @@ import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { NewOperation, RecordOperation } from '../../history/operation.ts';
 import type { TraitTable } from '../../history/operation-traits.ts';
+import type { LoadLimit } from '../../nemesis/nemesis.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import { type IdleClient, spareClient, type WorkloadRun } from '../../workload/workload.ts';
@@ -43,7 +44,7 @@ export interface ClientsDeps {
 }
 
 interface WriteLimit {
-  readonly node: string;
+  readonly nodes: readonly string[];
   count: number;
 }
 
@@ -126,9 +127,8 @@ export class Clients {
   readonly #backoff: NodeBackoff;
   readonly #search: LeaderSearch;
   #timer: Timer | null = null;
-  /** While a nemesis restricts the load: the only node to use, and how many more writes it gets. */
+  /** While a nemesis restricts the load: the nodes to use, and how many more writes they get. */
   #limit: WriteLimit | null = null;
-  #heldBackNode: string | null = null;
   readonly #requestCounts = new Map<string, number>();
   #isRunning = false;
   /** Null until the closing phase. */
@@ -239,12 +239,8 @@ export class Clients {
   }
 
   /** See `LoadControl`. */
-  restrict(limit: { readonly node: string; readonly count: number } | null): void {
-    this.#limit = limit && { ...limit };
-  }
-
-  holdBack(node: string | null): void {
-    this.#heldBackNode = node;
+  restrict(limit: LoadLimit | null): void {
+    this.#limit = limit && { nodes: limit.nodes, count: limit.maxWrites ?? Number.POSITIVE_INFINITY };
   }
 
   requestCount(node: string): number {
@@ -375,14 +371,14 @@ export class Clients {
     }
 
     this.#requestCounts.set(node, this.requestCount(node) + 1);
-    // Under a restricted load, an operation uses up one write unless it turns out to write nothing.
+    // Under a restricted load, an operation counts as an acknowledged write until it is not one.
     const limit = this.#limit;
     if (limit !== null) {
       limit.count--;
     }
     this.#invoke(worker, node, invocation, ({ type }) => {
-      if (limit !== null) {
-        settleWrite(limit, this.#ports.traits.isClusterWrite(invocation), type);
+      if (limit !== null && (type !== 'ok' || !this.#ports.traits.isClusterWrite(invocation))) {
+        limit.count++;
       }
       this.#continueLoad(worker);
     });
@@ -436,10 +432,10 @@ export class Clients {
     if (node === undefined || this.#closing?.nodes.includes(node) === false) {
       return null;
     }
-    if (this.#limit !== null && (this.#limit.node !== node || this.#limit.count <= 0)) {
+    if (this.#limit !== null && (!this.#limit.nodes.includes(node) || this.#limit.count <= 0)) {
       return null;
     }
-    return node === this.#heldBackNode || this.#backoff.isBackingOff(node) ? null : node;
+    return this.#backoff.isBackingOff(node) ? null : node;
   }
 
   #invoke(worker: Worker, node: string, invocation: Invocation, onComplete: (completion: Completion) => void): void {
@@ -544,16 +540,6 @@ export class Clients {
       this.#onIdle();
       this.#onIdle = null;
     }
-  }
-}
-
-/** Corrects a limit once the outcome of an operation that was charged to it is known. */
-function settleWrite(limit: WriteLimit, isWrite: boolean, outcome: Completion['type']): void {
-  if (outcome === 'fail' || !isWrite) {
-    limit.count++;
-  } else if (outcome === 'info') {
-    // An unknown outcome ends the writes for good, whatever is given back later.
-    limit.count = Number.NEGATIVE_INFINITY;
   }
 }
 

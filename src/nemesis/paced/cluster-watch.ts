@@ -1,14 +1,20 @@
 // Watches how a cluster reacts to paced faults: through its nodes' status, and its clients'
 // successes. Every wait has a limit and ends with the run. A wait that times out is no verdict;
 // only the checkers give one.
+//
+// Without a status, the leader is the one node that acknowledges writes. If all nodes do, because
+// they forward them, each is taken for the leader in turn. It was the leader if the others stop
+// acknowledging writes when it is lost.
 
 import { present } from '../../base/assert.ts';
+import type { Random } from '../../base/random.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { DenseStepKind } from '../../system/observer.ts';
-import type { FaultDeps, WriteMonitor } from '../ports.ts';
+import type { AcknowledgedWrite, FaultDeps, Write, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
+import { fewWrites } from './hard-case.ts';
 
 const statusTimeoutMs = 1000;
 /** The length of an election until one has been measured, and the least that counts then. */
@@ -18,29 +24,50 @@ const minElectionMs = 300;
 const timeoutSpread = 1.25;
 const pollsPerElection = 12;
 /** Both exceed the outage that the progress check allows a system with stated timeouts. */
-const minLimitMs = 5000;
-const electionsPerLimit = 7;
+const minLongFaultMs = 5000;
+const electionsPerLongFault = 7;
+/** So many writes in a row from one node show that the others accept none. */
+const writesPerSample = 12;
+/** Writes have stalled after so many of their usual intervals, but no sooner than `minStallMs`. */
+const intervalsPerStall = 8;
+const minStallMs = 100;
+
+export interface ElectionTimes {
+  /** The longest election timeout, if the system states it. */
+  readonly statedMs: number | undefined;
+  /** After this long without service, the progress check has its evidence. */
+  readonly failoverTimeoutMs: number | undefined;
+}
 
 export class ClusterWatch {
   readonly nodes: readonly string[];
+  readonly hasStatus: boolean;
   readonly #cluster: Cluster;
   readonly #writes: WriteMonitor;
   readonly #wait: Waits;
-  readonly #statedElectionMs: number | undefined;
-  #measuredElectionMs: number | undefined;
+  readonly #times: ElectionTimes;
+  readonly #failoversMs: number[] = [];
+  /** The writes before the current round, when the cluster was healthy. */
+  #sample: readonly Write[] = [];
+  #guessCount = 0;
 
-  constructor({ cluster, writes }: FaultDeps, wait: Waits, maxElectionTimeoutMs: number | undefined) {
+  constructor({ cluster, writes }: FaultDeps, wait: Waits, times: ElectionTimes) {
     this.nodes = servingNodes(cluster);
+    this.hasStatus = cluster.system.status !== undefined;
     this.#cluster = cluster;
     this.#writes = present(writes, 'paced faults require a write monitor');
     this.#wait = wait;
-    this.#statedElectionMs = maxElectionTimeoutMs;
+    this.#times = times;
   }
 
-  /** Whether the status is known to show a new leader after the old one is lost. */
-  get showsElections(): boolean {
-    const hasElections = (this.#statedElectionMs ?? this.#measuredElectionMs) !== undefined;
-    return hasElections && this.#cluster.system.status !== undefined;
+  /** Whether the cluster is known to replace a leader that is lost. */
+  get hasElections(): boolean {
+    return this.#times.statedMs !== undefined || this.#failoversMs.length > 0;
+  }
+
+  /** False if leaders are only guessed. */
+  get knowsLeader(): boolean {
+    return this.hasStatus || this.soleWriter() !== null;
   }
 
   /** Whether a fault can follow a node's step at once. A poll comes many messages too late. */
@@ -50,16 +77,41 @@ export class ClusterWatch {
 
   /** The time within which a node that has lost its leader campaigns. */
   get electionMs(): number {
-    return this.#statedElectionMs ?? this.#measuredElectionMs ?? assumedElectionMs;
+    const medianMs = this.#failoversMs.toSorted((a, b) => a - b)[Math.floor(this.#failoversMs.length / 2)];
+    const measuredMs = medianMs === undefined ? assumedElectionMs : Math.max(minElectionMs, timeoutSpread * medianMs);
+    return this.#times.statedMs ?? measuredMs;
   }
 
-  /** The longest wait for a reaction, and the length of a long fault. */
-  get limitMs(): number {
-    return Math.max(minLimitMs, electionsPerLimit * (this.#statedElectionMs ?? 0), 2 * this.electionMs);
+  get longFaultMs(): number {
+    return Math.max(minLongFaultMs, electionsPerLongFault * (this.#times.statedMs ?? 0), 2 * this.electionMs);
+  }
+
+  /** The longest wait for a reaction that a healthy majority owes. */
+  get reactionTimeoutMs(): number {
+    return Math.max(this.longFaultMs, this.#times.failoverTimeoutMs ?? 0);
   }
 
   recordFailover(durationMs: number): void {
-    this.#measuredElectionMs = Math.max(minElectionMs, timeoutSpread * durationMs);
+    this.#failoversMs.push(durationMs);
+  }
+
+  nowNs(): number {
+    return this.#cluster.clock.nowNs();
+  }
+
+  /** Returns the node that acknowledged all writes before this round, or null if several did. */
+  soleWriter(): string | null {
+    const [writer = null, ...others] = new Set(this.#sample.map(({ node }) => node));
+    return others.length === 0 ? writer : null;
+  }
+
+  /** Counts the writes since `sinceNs` that `node` has neither acknowledged nor refused. */
+  openWrites(node: string, sinceNs: number): number {
+    return this.#writes.open().filter((write) => write.node === node && write.startNs >= sinceNs).length;
+  }
+
+  nameOf(leader: ReportedStatus): string {
+    return this.knowsLeader ? leader.node : 'a leader';
   }
 
   except(...excluded: readonly string[]): readonly string[] {
@@ -88,15 +140,45 @@ export class ClusterWatch {
   }
 
   /** Resolves to a matching status of one of `nodes`, with the highest term, or null on timeout. */
-  forStatus(nodes: readonly string[], matches: (status: ReportedStatus) => boolean, timeoutMs = this.limitMs) {
+  forStatus(nodes: readonly string[], matches: (status: ReportedStatus) => boolean, timeoutMs = this.reactionTimeoutMs) {
     return this.#poll(timeoutMs, async () => {
       const matching = (await this.statuses(nodes)).filter(matches);
       return matching.toSorted((a, b) => b.term - a.term)[0] ?? null;
     });
   }
 
-  forLeader(nodes: readonly string[], timeoutMs = this.limitMs): Promise<ReportedStatus | null> {
-    return this.forStatus(nodes, ({ isLeader }) => isLeader, timeoutMs);
+  /** Without a status, this is the next node to acknowledge a write. Null on timeout. */
+  forLeader(nodes: readonly string[], timeoutMs = this.reactionTimeoutMs): Promise<ReportedStatus | null> {
+    if (this.hasStatus) {
+      return this.forStatus(nodes, ({ isLeader }) => isLeader, timeoutMs);
+    }
+    const sinceNs = this.nowNs();
+    return this.#poll(timeoutMs, async () => asLeader(this.#acknowledged(nodes, sinceNs).at(-1)?.node));
+  }
+
+  /** Unlike `forLeader`, this is not misled by a deposed leader that has yet to step down. */
+  async forLeaderThatCommits(nodes: readonly string[]): Promise<ReportedStatus | null> {
+    return (await this.forWrites(fewWrites, nodes)) ? this.forLeader(nodes) : null;
+  }
+
+  /**
+   * Waits for an election among `nodes`, which have just lost their leader, and measures it. Null
+   * on timeout, or if writes go on because the leader was guessed wrongly.
+   */
+  async forSuccessor(nodes: readonly string[], timeoutMs = this.reactionTimeoutMs): Promise<ReportedStatus | null> {
+    const sinceNs = this.nowNs();
+    const successor = await this.forLeader(nodes, timeoutMs);
+    const elapsedMs = ((this.#acknowledged(nodes, sinceNs)[0]?.endNs ?? this.nowNs()) - sinceNs) / 1e6;
+    if (successor === null || (!this.knowsLeader && elapsedMs < this.#stallMs())) {
+      return null;
+    }
+    this.recordFailover(elapsedMs);
+    return successor;
+  }
+
+  /** Like `forSuccessor`, but resolves in the very step of the election if steps can be seen. */
+  async forElected(nodes: readonly string[]): Promise<string | null> {
+    return this.seesSteps ? this.#forExactStep('elected', nodes) : ((await this.forSuccessor(nodes))?.node ?? null);
   }
 
   /**
@@ -105,47 +187,99 @@ export class ClusterWatch {
    */
   async forStep(kind: DenseStepKind, nodes: readonly string[], showsResult: (status: ReportedStatus) => boolean) {
     if (this.seesSteps) {
-      return this.#wait.forStep(kind, Math.min(3 * this.electionMs, this.#wait.remainingMs()), 0, nodes);
+      return this.#forExactStep(kind, nodes);
     }
     return (await this.forStatus(nodes, showsResult))?.node ?? null;
   }
 
-  /** Waits until `count` more writes are acknowledged. Resolves to false on timeout. */
-  async forWrites(count: number, timeoutMs = this.limitMs): Promise<boolean> {
-    const goal = this.#writes.acknowledgedWrites() + count;
-    return (await this.#poll(timeoutMs, async () => this.#writes.acknowledgedWrites() >= goal || null)) !== null;
+  /** Waits until `nodes` have acknowledged `count` new writes. Resolves to false on timeout. */
+  forWrites(count: number, nodes: readonly string[], timeoutMs = this.reactionTimeoutMs): Promise<boolean> {
+    const sinceNs = this.nowNs();
+    return this.until(async () => this.#acknowledged(nodes, sinceNs).length >= count, timeoutMs);
+  }
+
+  /**
+   * Lets the cluster recover, and serve a little. Resolves to its leader, or to null if it has
+   * none, or has not recovered within `timeoutMs`.
+   */
+  async forCalm(random: Random, timeoutMs: number): Promise<ReportedStatus | null> {
+    const recovery = await this.#forRecovery(timeoutMs);
+    if (recovery === null) {
+      return null;
+    }
+    if (recovery === 'serving') {
+      // An acknowledged write does not show that a node has caught up.
+      await this.sleep(1 + random.fraction());
+    }
+    const count = this.hasStatus ? random.integer(fewWrites, writesPerSample) : writesPerSample;
+    await this.forWrites(count, this.nodes, 2 * this.electionMs);
+    this.#sample = this.#writes.acknowledged().slice(-writesPerSample);
+
+    if (this.hasStatus) {
+      return this.forLeader(this.nodes, 0);
+    }
+    return asLeader(this.soleWriter() ?? this.nodes[this.#guessCount++ % this.nodes.length]);
+  }
+
+  /** Resolves to false on timeout. */
+  async until(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
+    return (await this.#poll(timeoutMs, async () => (await condition()) || null)) !== null;
   }
 
   /**
    * Waits until all nodes have committed what the leader had when it was first seen or, without
-   * commit indexes, until each has acknowledged a write. Resolves to false on timeout.
+   * commit indexes, until they serve clients. Resolves to null on timeout.
    */
-  async forRecovery(): Promise<boolean> {
+  #forRecovery(timeoutMs: number): Promise<'caught-up' | 'serving' | null> {
+    const sinceNs = this.nowNs();
+    // Followers may refuse all writes, so after a while those of any node will do.
+    const isServing = (): boolean =>
+      this.#writes.haveAllWritten() ||
+      this.#acknowledged(this.nodes, sinceNs + (this.longFaultMs / 2) * 1e6).length > 0;
+
     let goal: ReportedStatus | undefined;
-    const hasRecovered = async (): Promise<boolean> => {
-      if (!this.showsElections) {
-        return this.#writes.haveAllWritten();
+    return this.#poll(timeoutMs, async () => {
+      if (!this.hasStatus || !this.hasElections) {
+        return isServing() ? 'serving' : null;
       }
       const statuses = await this.statuses(this.nodes);
       const [leader, rival] = statuses.filter(({ isLeader }) => isLeader);
       if (leader === undefined || rival !== undefined || statuses.length < this.nodes.length) {
-        return false;
+        return null;
       }
       if (leader.commitIndex === undefined) {
-        return this.#writes.haveAllWritten();
+        return isServing() ? 'serving' : null;
       }
       if (goal?.term !== leader.term) {
         goal = leader;
       }
       const index = logEndOf(goal) ?? 0;
-      return statuses.every(({ commitIndex = index }) => commitIndex >= index);
-    };
-    return (await this.#poll(this.limitMs, async () => (await hasRecovered()) || null)) !== null;
+      return statuses.every(({ commitIndex = index }) => commitIndex >= index) ? 'caught-up' : null;
+    });
+  }
+
+  #acknowledged(nodes: readonly string[], sinceNs: number): readonly AcknowledgedWrite[] {
+    return this.#writes.acknowledged().filter(({ node, startNs }) => startNs >= sinceNs && nodes.includes(node));
+  }
+
+  /** The shortest time without acknowledged writes that is no accident. */
+  #stallMs(): number {
+    const times = this.#sample.map(({ startNs }) => startNs / 1e6);
+    const intervalMs = times.length < 2 ? 0 : (Math.max(...times) - Math.min(...times)) / (times.length - 1);
+    return Math.max(minStallMs * this.#cluster.timeScale, intervalsPerStall * intervalMs);
+  }
+
+  #forExactStep(kind: DenseStepKind, nodes: readonly string[]): Promise<string | null> {
+    return this.#wait.forStep(kind, Math.min(3 * this.electionMs, this.#wait.remainingMs()), 0, nodes);
   }
 
   #poll<Result>(timeoutMs: number, attempt: () => Promise<Result | null>): Promise<Result | null> {
     return this.#wait.poll(timeoutMs, attempt, this.electionMs / pollsPerElection);
   }
+}
+
+function asLeader(node: string | undefined): ReportedStatus | null {
+  return node === undefined ? null : { node, isLeader: true, term: 0 };
 }
 
 /** Without `lastIndex`, the commit index is the best estimate of where a log ends. */

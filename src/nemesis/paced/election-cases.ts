@@ -1,17 +1,17 @@
 // The hard cases of leadership: who may be elected, and who may still act as the leader. Sections
 // are those of the Raft paper.
 
+import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
-import { logEndOf } from './cluster-watch.ts';
 import {
   type CaseContext,
+  type CaseFault,
   type CaseResult,
   faultVerbs,
   fewWrites,
   type HardCase,
   missed,
-  noIndexes,
   noSuccessor,
   noWrites,
   reached,
@@ -20,25 +20,32 @@ import {
 /** A candidate has the voters' last term, but lacks committed entries (section 5.4.1). */
 const laggingCandidate: HardCase = {
   name: 'lagging-candidate',
-  nemeses: ['partition'],
+  nemeses: ['partition', 'kill'],
   title: ({ followers }) => `${followers[0]} lags, then campaigns`,
   play: async (context) => {
-    const { leader, followers, watch } = context;
+    const { nemesis, leader, followers, watch } = context;
     const [candidate, ...voters] = followers;
-    await context.separate(candidate, leader);
-    if (!(await watch.forWrites(fewWrites))) {
+    const formsStar = nemesis === 'partition' && voters.length > 1;
+    const lag = await (formsStar ? context.separate(candidate, leader) : context.disable(candidate));
+    if (!(await watch.forWrites(fewWrites, watch.except(candidate)))) {
       return noWrites;
     }
 
-    // Only the candidate still reaches a majority, so it is the one on which the voters decide.
-    await context.separate(leader, ...voters);
-    const ownEnd = logEndOf(await watch.status(candidate));
-    if (ownEnd === undefined) {
-      await awaitCampaign(context, candidate, voters);
-      return noIndexes;
+    if (formsStar) {
+      await context.separate(leader, ...voters);
+      return awaitSoleCandidate(context, candidate, voters);
     }
-    const ahead = (await watch.statuses(voters)).filter((voter) => (logEndOf(voter) ?? 0) > ownEnd);
-    return ahead.length === 0 ? missed(`${candidate} did not lag`) : awaitCampaign(context, candidate, voters);
+    if (nemesis === 'partition') {
+      // The candidate's timer gets a head start.
+      await watch.sleep(0.5);
+      await context.disable(leader);
+      return raceVoters(context, candidate, voters, lag);
+    }
+
+    // A voter that has just started knows no leader, and waits a whole timeout before it campaigns.
+    const [outage] = await Promise.all([context.disable(...voters), context.disable(leader)]);
+    await lag.heal();
+    return raceVoters(context, candidate, voters, outage);
   },
 };
 
@@ -46,55 +53,105 @@ const laggingCandidate: HardCase = {
 const outdatedCandidate: HardCase = {
   name: 'outdated-candidate',
   nemeses: ['partition'],
-  needs: 'lastIndex',
   title: ({ leader }) => `${leader} campaigns with a long, old log`,
   play: async (context) => {
     const { leader, followers, watch, load } = context;
-    // Only the old leader gets writes, or its successor would overtake it at once.
-    load.restrict({ node: leader, count: Number.POSITIVE_INFINITY });
-    await watch.sleep(0.05);
+    // A write that a follower keeps for the successor would lengthen the wrong log.
+    if (watch.soleWriter() === null) {
+      load.restrict({ nodes: [leader] });
+      await watch.sleep(0.05);
+    }
     const isolation = await context.disable(leader);
-    const successor = await watch.forLeader(followers, 3 * watch.electionMs);
+    const cutNs = watch.nowNs();
+    await watch.sleep(0.2);
+    // Without a status, only a write shows the successor.
+    load.restrict(watch.hasStatus ? { nodes: [leader] } : { nodes: followers, maxWrites: 1 });
+    const successor = await watch.forSuccessor(followers);
     if (successor === null) {
       return noSuccessor;
     }
-    await watch.sleep(0.05);
 
-    const voters = watch.except(leader, successor.node);
-    await Promise.all([context.separate(leader, successor.node), context.separate(...followers)]);
-    const ownEnd = logEndOf(await watch.status(leader)) ?? 0;
-    if ((await watch.statuses(voters)).every(({ lastIndex = 0 }) => lastIndex >= ownEnd)) {
+    // The successor commits one write, whose loss clients would see, unless that evens the logs.
+    await watch.sleep(0.05);
+    if (watch.hasStatus && (await logLead(context, leader, successor.node)) !== 1) {
+      load.restrict({ nodes: [successor.node], maxWrites: 1 });
+      await watch.forWrites(1, followers);
+    }
+    // Without indexes, assume that the successor has appended an empty entry and that write.
+    const lead = (await logLead(context, leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 2;
+    if (lead <= 0) {
       return missed(`the log of ${leader} was not longer`);
     }
 
+    const voters = watch.except(leader, successor.node);
+    if (voters.length === 1) {
+      await context.disable(successor.node);
+      return raceVoters(context, leader, voters, isolation);
+    }
+
     // Its connections need a while to recover. It has reached a voter once it knows the new term.
+    await Promise.all([context.separate(leader, successor.node), context.separate(...followers)]);
     await isolation.heal();
-    const rejoined = await watch.forStatus([leader], ({ term, isLeader }) => term >= successor.term && !isLeader);
-    return rejoined === null ? missed(`${leader} reached no voter`) : awaitCampaign(context, leader, voters);
+    if (successor.term === 0) {
+      await watch.sleep(2);
+    } else if ((await watch.forStatus([leader], ({ term }) => term >= successor.term)) === null) {
+      return missed(`${leader} reached no voter`);
+    }
+    return awaitSoleCandidate(context, leader, voters);
   },
 };
 
-/** Waits for the voters to give up on their leader, and then for the candidate's timeout. */
-async function awaitCampaign(
-  { watch, initial }: CaseContext,
+/** Returns how many entries more `node` has than `other`, or null if the status does not tell. */
+async function logLead({ watch }: CaseContext, node: string, other: string): Promise<number | null> {
+  const [own, others] = await Promise.all([watch.status(node), watch.status(other)]);
+  return own?.lastIndex === undefined || others?.lastIndex === undefined ? null : own.lastIndex - others.lastIndex;
+}
+
+/**
+ * Only the candidate reaches a majority, so it is the one on which the voters decide. Waits for
+ * them to give up on their leader, and then for the candidate's timeout.
+ */
+async function awaitSoleCandidate(
+  { watch, load }: CaseContext,
   candidate: string,
   voters: readonly string[],
 ): Promise<CaseResult> {
-  const hasTimedOut = ({ leader, term }: ReportedStatus): boolean =>
-    leader === null || leader === '' || term > initial.term;
-  const winner = await watch.forStatus(
-    [candidate, ...voters],
-    ({ isLeader, node }) => isLeader && (node === candidate || voters.length === 1),
-    1.6 * watch.electionMs,
-  );
-  if (winner !== null) {
-    return winner.node === candidate ? reached('elected') : missed(`${winner.node} was elected first`);
+  if ((await watch.forLeader([candidate], 1.6 * watch.electionMs)) !== null) {
+    load.restrict(null);
+    await watch.forWrites(fewWrites, [candidate]);
+    return reached('elected');
   }
-  const status = await watch.status(candidate);
-  if (status?.leader && voters.includes(status.leader)) {
-    return missed(`${status.leader} was elected first`);
+  const leader = (await watch.status(candidate))?.leader;
+  if (!leader) {
+    return reached('rejected');
   }
-  return status !== null && hasTimedOut(status) ? reached('rejected') : missed(`${candidate} was not seen to campaign`);
+  return missed(voters.includes(leader) ? `${leader} was elected first` : `${candidate} did not campaign`);
+}
+
+/**
+ * With three nodes, the voter reaches a majority whenever the candidate does. Many voters ignore
+ * candidates until they time out themselves, and so would always ask first. Therefore the two are
+ * kept apart until neither has a leader, which gives the candidate about an even chance.
+ */
+async function raceVoters(
+  { watch, load }: CaseContext,
+  candidate: string,
+  voters: readonly string[],
+  separation: CaseFault,
+): Promise<CaseResult> {
+  await watch.sleep(1);
+  await separation.heal();
+  load.restrict(null);
+
+  const rivals = [candidate, ...voters];
+  const winner = await watch.forLeaderThatCommits(rivals);
+  if (winner === null) {
+    return noSuccessor;
+  }
+  if (!watch.knowsLeader) {
+    return { kind: 'raced', outcome: 'the winner committed' };
+  }
+  return winner.node === candidate ? reached('elected') : { kind: 'raced', outcome: `${winner.node} won the election` };
 }
 
 /** A leader gets reads and writes after its successor has committed (section 8). */
@@ -105,20 +162,20 @@ const deposedLeader: HardCase = {
   play: async (context) => {
     const { leader, followers, watch, load, random } = context;
     // Its clients are held back, or all would hang in requests that began too early to be stale.
-    load.holdBack(leader);
+    load.restrict({ nodes: followers });
     const loyal = followers.slice(0, random.integer(0, context.minorityCount - 1));
+    const majority = watch.except(leader, ...loyal);
     await context.disable(leader, ...loyal);
-    const successor = await watch.forLeader(watch.except(leader, ...loyal));
+    const successor = await watch.forSuccessor(majority);
     if (successor === null) {
       return noSuccessor;
     }
-    if (!(await watch.forWrites(1))) {
+    if (!(await watch.forWrites(fewWrites, majority))) {
       return noWrites;
     }
 
     const before = load.requestCount(leader);
-    load.holdBack(null);
-    load.restrict({ node: leader, count: Number.POSITIVE_INFINITY });
+    load.restrict({ nodes: [leader] });
     await watch.sleep(0.25);
     const count = load.requestCount(leader) - before;
     return count === 0
@@ -127,17 +184,50 @@ const deposedLeader: HardCase = {
   },
 };
 
+/**
+ * Two candidates with complete logs, which cannot reach each other, ask the same voters in the same
+ * term (section 5.2). The voters are paused, so that both requests are waiting when they resume.
+ */
+const rivalCandidates: HardCase = {
+  name: 'rival-candidates',
+  nemeses: ['pause'],
+  needsPartitions: true,
+  title: ({ followers }) => `${followers[0]} and ${followers[1]} campaign at once`,
+  play: async (context) => {
+    const { followers, initial, watch, load } = context;
+    const candidates = followers.slice(0, 2);
+    load.restrict({ nodes: [] });
+    await watch.sleep(0.2);
+    const [pause] = await Promise.all([context.disable(...watch.except(...candidates)), context.separate(...candidates)]);
+
+    // With pre-votes, or without terms in the status, the terms stay equal until the timeout.
+    const readTerms = async () => [...new Set((await watch.statuses(candidates)).map(({ term }) => term))];
+    const haveCampaigned = async (): Promise<boolean> => {
+      const [term = 0, ...others] = await readTerms();
+      return term > initial.term && others.length === 0;
+    };
+    await watch.until(haveCampaigned, 1.5 * watch.electionMs);
+    if ((await readTerms()).length > 1) {
+      return missed('their terms differed');
+    }
+
+    await pause.heal();
+    load.restrict(null);
+    await watch.sleep(1);
+    return reached('the voters resumed');
+  },
+};
+
 /** A voter restarts, and must remember its vote; or a candidate stalls, and gets its votes late. */
 const interruptedElection: HardCase = {
   name: 'interrupted-election',
   nemeses: ['pause', 'kill'],
-  needs: 'leader',
   title: ({ nemesis }) => (nemesis === 'kill' ? 'a node restarts in an election' : 'a candidate is paused'),
   play: async (context) => {
     const { nemesis, leader, followers, watch, random } = context;
     // An election is over before a poll can show it, unless it lacks a majority.
     const absent = watch.seesSteps ? [leader] : [leader, ...followers.slice(0, context.minorityCount)];
-    const candidacy = watch.forStep('candidacy', watch.except(...absent), (status) => !status.leader);
+    const candidacy = awaitCandidate(context, watch.except(...absent));
     const [candidate, outage] = await Promise.all([candidacy, context.disable(...absent)]);
     if (candidate === null) {
       return missed('no candidate was seen');
@@ -161,9 +251,20 @@ const interruptedElection: HardCase = {
   },
 };
 
+/** If the status names no leader, a node counts as a candidate once it must have timed out. */
+async function awaitCandidate({ watch, initial }: CaseContext, nodes: readonly string[]): Promise<string | null> {
+  if (watch.seesSteps || initial.leader !== undefined) {
+    return watch.forStep('candidacy', nodes, ({ leader }) => !leader);
+  }
+  const hasNewTerm = ({ term }: ReportedStatus): boolean => term > initial.term;
+  const candidate = await watch.forStatus(nodes, hasNewTerm, 1.25 * watch.electionMs);
+  return candidate?.node ?? present(nodes[0], 'a remaining node');
+}
+
 export const electionCases: readonly HardCase[] = [
   laggingCandidate,
   outdatedCandidate,
   deposedLeader,
+  rivalCandidates,
   interruptedElection,
 ];

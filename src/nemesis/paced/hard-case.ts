@@ -3,7 +3,6 @@
 
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
-import type { HardCaseValue } from '../../history/event-values.ts';
 import type { LoadControl } from '../nemesis.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 
@@ -13,15 +12,26 @@ export type CaseNemesis = keyof typeof faultVerbs;
 
 export interface HardCase {
   readonly name: string;
+  /** Each of these plays it with its own faults. */
   readonly nemeses: readonly CaseNemesis[];
-  /** A field of the status without which it cannot be steered, and is left out. */
-  readonly needs?: 'leader' | 'lastIndex' | 'snapshotIndex';
+  /** Set if the run must also have a `partition` nemesis that plays hard cases. */
+  readonly needsPartitions?: true;
   title(context: CaseContext): string;
   /** Afterwards, the caller heals the remaining faults and restores the load. */
   play(context: CaseContext): Promise<CaseResult>;
 }
 
-export type CaseResult = Pick<HardCaseValue, 'reached' | 'outcome'>;
+/**
+ * - `reached`: the status or the clients have shown the situation.
+ * - `raced`: they have, but chance decided which node acted first, so the case is repeated.
+ * - `missed`: the situation did not arise, and the case is retried.
+ * - `unreachable`: a retry would miss it for the same reason.
+ */
+export interface CaseResult {
+  readonly kind: 'reached' | 'raced' | 'missed' | 'unreachable';
+  /** The cluster's reaction, or else the reason why the situation was not reached. */
+  readonly outcome: string;
+}
 
 export interface CaseFault {
   heal(): Promise<void>;
@@ -42,21 +52,20 @@ export interface CaseContext {
   readonly load: LoadControl;
   /** Cuts these nodes off from the others, pauses them or kills them, depending on the nemesis. */
   disable(...nodes: readonly string[]): Promise<CaseFault>;
-  /** Cuts the links among these nodes, and no others. Only for `partition`. */
+  /** Cuts the links among these nodes, and no others. Requires a `partition` nemesis. */
   separate(...nodes: readonly string[]): Promise<CaseFault>;
 }
 
 export function reached(outcome: string): CaseResult {
-  return { reached: true, outcome };
+  return { kind: 'reached', outcome };
 }
 
 export function missed(reason: string): CaseResult {
-  return { reached: false, outcome: reason };
+  return { kind: 'missed', outcome: reason };
 }
 
 export const noSuccessor = missed('no successor was elected');
-export const noIndexes = missed('the status has no indexes to prove it');
 export const noWrites = missed('no write was acknowledged');
 
-/** One acknowledgement may be for a write from before the fault. A few prove new commits. */
+/** Of several writes in a row, the followers also learn that the first ones are committed. */
 export const fewWrites = 3;

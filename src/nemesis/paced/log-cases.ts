@@ -4,11 +4,11 @@
 import type { ReportedStatus } from '../../cluster/status.ts';
 import { logEndOf } from './cluster-watch.ts';
 import {
+  type CaseContext,
   faultVerbs,
   fewWrites,
   type HardCase,
   missed,
-  noIndexes,
   noSuccessor,
   noWrites,
   reached,
@@ -22,19 +22,17 @@ const bareMajority: HardCase = {
     `${followers.slice(0, minorityCount).join(' ')} ${faultVerbs[nemesis]}, then in a bare majority`,
   play: async (context) => {
     const { leader, followers, minorityCount, watch } = context;
-    const lag = await context.disable(...followers.slice(0, minorityCount));
-    if (!(await watch.forWrites(fewWrites))) {
+    const lagging = followers.slice(0, minorityCount);
+    const lag = await context.disable(...lagging);
+    if (!(await watch.forWrites(fewWrites, watch.except(...lagging)))) {
       return noWrites;
     }
 
     const current = [leader, ...followers.slice(minorityCount, 2 * minorityCount - 1)];
     await context.disable(...current);
     await lag.heal();
-    const successor = await watch.forLeader(watch.except(...current));
-    if (successor === null) {
-      return noSuccessor;
-    }
-    return (await watch.forWrites(fewWrites)) ? reached(`${successor.node} elected, and committed`) : noWrites;
+    const successor = await watch.forLeaderThatCommits(watch.except(...current));
+    return successor === null ? noWrites : reached(`${watch.nameOf(successor)} elected, and committed`);
   },
 };
 
@@ -51,64 +49,79 @@ const rivalLogs: HardCase = {
     const { leader, followers, minorityCount, watch } = context;
     const minority = [leader, ...followers.slice(0, minorityCount - 1)];
     const majority = watch.except(...minority);
-    const election = watch.forStep('elected', majority, ({ isLeader }) => isLeader);
-    const [second, isolation] = await Promise.all([election, context.disable(...minority)]);
+    const firstCutNs = watch.nowNs();
+    const isolation = await context.disable(...minority);
+    const second = await watch.forElected(majority);
     if (second === null) {
       return noSuccessor;
     }
 
+    // A poll is too late for figure 8 anyway, so clients may as well see the second leader commit.
+    if (!watch.seesSteps && !(await watch.forWrites(fewWrites, majority))) {
+      return noWrites;
+    }
+    const secondCutNs = watch.nowNs();
     await context.disable(second);
-    const old = await watch.status(leader);
+    const hasFirstDiverged = await hasUncommitted(context, leader, firstCutNs);
     await isolation.heal();
-    const third = await watch.forStatus(watch.except(second), ({ isLeader, node, term }) => {
-      return isLeader && (node !== leader || term > context.initial.term);
-    });
+    const third = await watch.forLeaderThatCommits(watch.except(second));
     if (third === null) {
-      return missed('no third leader was elected');
+      return missed('no third leader committed');
     }
 
-    await watch.forWrites(fewWrites);
-    if (old?.lastIndex === undefined || old.commitIndex === undefined) {
-      return noIndexes;
-    }
-    if (!hasUncommitted(old) || !hasUncommitted(await watch.status(second))) {
+    if (!hasFirstDiverged || !(await hasUncommitted(context, second, secondCutNs))) {
       return missed('one of them had no uncommitted entries');
     }
-    const isInherited = minority.includes(third.node);
+    if (!watch.knowsLeader) {
+      return { kind: 'raced', outcome: `${second} cut off, and the others committed` };
+    }
     return reached(
-      isInherited
+      minority.includes(third.node)
         ? `${third.node} elected with the older entries, as in figure 8`
         : `${second}, then ${third.node} elected`,
     );
   },
 };
 
-/** False if the status does not tell. */
-function hasUncommitted(status: ReportedStatus | null): boolean {
-  return status?.commitIndex !== undefined && (status.lastIndex ?? 0) > status.commitIndex;
+/**
+ * Whether a leader that was cut off at `sinceNs` has uncommitted entries. Without indexes, the
+ * evidence is a write that it has neither acknowledged nor refused.
+ */
+async function hasUncommitted({ watch }: CaseContext, node: string, sinceNs: number): Promise<boolean> {
+  const { lastIndex, commitIndex } = (await watch.status(node)) ?? {};
+  return lastIndex === undefined || commitIndex === undefined
+    ? watch.openWrites(node, sinceNs) > 0
+    : lastIndex > commitIndex;
 }
 
 /** A leader inherits entries that only a minority has, and must commit them (section 5.4.2). */
 const inheritedEntries: HardCase = {
   name: 'inherited-entries',
   nemeses: ['partition'],
-  needs: 'lastIndex',
   title: ({ leader }) => `entries of ${leader} outlive its term`,
   play: async (context) => {
     const { leader, followers, initial, watch } = context;
     // Nobody has a majority, so the leader's entries get no rivals.
+    const cutNs = watch.nowNs();
     const [isolation] = await Promise.all([context.disable(leader), context.separate(...followers)]);
-    const old = await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
-    if (!hasUncommitted(old)) {
-      return missed(`${leader} did not step down with uncommitted entries`);
+    // Its term ends as it steps down, or else as it hears of the followers' campaigns.
+    await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
+    if (!(await hasUncommitted(context, leader, cutNs))) {
+      return missed(`${leader} had no uncommitted entries`);
     }
 
     await isolation.heal();
-    const heir = await watch.forStatus(watch.nodes, ({ isLeader, term }) => isLeader && term > initial.term);
-    if (heir?.node !== leader) {
+    const heir = await watch.forLeaderThatCommits(watch.nodes);
+    if (heir === null) {
+      return noWrites;
+    }
+    if (!watch.knowsLeader) {
+      return { kind: 'raced', outcome: 'the next leader committed' };
+    }
+    if (heir.node !== leader || (heir.term > 0 && heir.term === initial.term)) {
       return missed(`${leader} was not elected again`);
     }
-    return (await watch.forWrites(1)) ? reached(`committed in term ${heir.term}`) : noWrites;
+    return reached(heir.term === 0 ? `${leader} committed them` : `committed in term ${heir.term}`);
   },
 };
 
@@ -116,14 +129,18 @@ const inheritedEntries: HardCase = {
 const interruptedCatchUp: HardCase = {
   name: 'interrupted-catch-up',
   nemeses: ['partition', 'kill'],
-  needs: 'snapshotIndex',
   title: ({ leader }) => `${leader} catches up by snapshot`,
   play: async (context) => {
     const { nemesis, leader, followers, watch, random } = context;
     const outage = await context.disable(leader);
-    const successor = await watch.forLeader(followers);
+    const successor = await watch.forSuccessor(followers);
     if (successor === null) {
       return noSuccessor;
+    }
+
+    if (successor.snapshotIndex === undefined) {
+      await watch.sleep(watch.longFaultMs / watch.electionMs);
+      return { kind: 'unreachable', outcome: '`status` has no snapshotIndex to show a snapshot' };
     }
 
     // Logs keep some entries before their snapshot, so that has to be well beyond the old log.
@@ -132,7 +149,7 @@ const interruptedCatchUp: HardCase = {
       snapshotIndex - oldEnd > (snapshotIndex - (successor.snapshotIndex ?? 0)) / 3;
     const compacted = await watch.forStatus([successor.node], isCompacted);
     if (compacted === null) {
-      return missed(`${successor.node} did not compact its log`);
+      return { kind: 'unreachable', outcome: `${successor.node} took no snapshot; lower the threshold` };
     }
 
     const arrival = watch.forStep('catch-up', [leader], ({ snapshotIndex = 0 }) => snapshotIndex > oldEnd);
@@ -144,7 +161,7 @@ const interruptedCatchUp: HardCase = {
     // A crash tests how the receiver stores the snapshot, and a cut how another leader goes on.
     const victim = nemesis === 'kill' ? leader : successor.node;
     await context.disable(victim);
-    await watch.forLeader(watch.except(victim));
+    await watch.forWrites(1, watch.except(victim));
     return reached(`${victim} ${faultVerbs[nemesis]} ${watch.seesSteps ? 'as' : 'just after'} the snapshot arrived`);
   },
 };

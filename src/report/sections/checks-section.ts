@@ -7,7 +7,7 @@ import {
   type Results,
 } from '../../checker/verdict.ts';
 import { describeUnavailable } from '../../controller/scenarios/unavailable-faults.ts';
-import { type RunDigest, unreachedCases, untestedFaults } from '../digest.ts';
+import { type RunDigest, untestedFaults } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import { verdictClass } from './header-section.ts';
@@ -44,7 +44,7 @@ export function runLimits({ test, results }: RunData, digest: RunDigest): Conten
     ),
     noteList('Not tested', [
       ...unavailable,
-      ...unreachedCases(results).map((name) => `the hard case ${name} was played, but not reached`),
+      ...digest.missedCases,
       ...notTried,
       ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),
       ...warnings.filter((warning) => !digest.warnings.includes(warning)),
