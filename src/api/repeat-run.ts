@@ -3,6 +3,7 @@
 
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
+import { maxLoadMs } from '../controller/spec/run-spec.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
 import type { SimulationPool } from '../search/pool.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
@@ -23,7 +24,7 @@ const storedRunCostFactor = 5;
  * rejects.
  */
 export async function repeatRunIn(pool: SimulationPool, task: RepeatTask, context: Context): Promise<RunResult> {
-  const options = { timeLimitMs: storedRunCostFactor * task.options.timeLimitMs, context };
+  const options = { timeLimitMs: storedRunCostFactor * maxLoadMs(task.options), context };
   try {
     return await pool.run(new URL('./repeat-run.js', import.meta.url), task, options);
   } catch (thrown) {

@@ -89,7 +89,7 @@ export class Run {
     this.calls = new CallMonitor(cluster.clock, this.traits);
     this.steps = new StepFeed(cluster);
     this.replicas = new ReplicaMonitor(cluster, this.record);
-    this.writes = createWriteMonitor(servingNodes(cluster), options.recoveryTimeoutMs, this.traits);
+    this.writes = createWriteMonitor(cluster.clock, servingNodes(cluster), options.recoveryTimeoutMs, this.traits);
     this.service = failoverMs === null ? undefined : createServiceMonitor(cluster.clock, failoverMs, this.traits);
 
     this.workloadFailure = cluster.clock.promise<never>((_, reject) => {

@@ -23,19 +23,20 @@ import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
 import { type Definitions, systemOf, workloadOf } from './spec/definitions.ts';
-import type { RunSpec } from './spec/run-spec.ts';
+import { maxLoadMs, type RunSpec } from './spec/run-spec.ts';
 
 /** Creates the simulated cluster for a run. */
 export function createSimulation(
   options: RunSpec,
   { system, workload, traced }: Pick<SimOptions, 'traced'> & Pick<Definitions, 'system' | 'workload'>,
 ): SimCluster {
-  const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
+  const { nodes, seed, recoveryTimeoutMs, watched } = options;
   const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
 
   // A generous limit on virtual time, which only ends a run that would never finish.
   const convergenceMs = maxConvergenceTimeouts * backgroundTimeoutMsOf(options);
-  const timeoutMs = 2 * timeLimitMs + 20 * recoveryTimeoutMs + 3 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
+  const timeoutMs =
+    2 * maxLoadMs(options) + 20 * recoveryTimeoutMs + 3 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
 
   return new SimCluster({
     runId: 'simulation',

@@ -38,14 +38,15 @@ export interface Nemesis {
  */
 export type Impact = 'outage' | 'degradation' | 'planned-change';
 
+/** Only the clients of `nodes` start operations, until `maxWrites` are acknowledged or pending. */
+export interface LoadLimit {
+  readonly nodes: readonly string[];
+  readonly maxWrites?: number;
+}
+
 export interface LoadControl {
-  /**
-   * Lets only the clients of `node` start operations, until `count` writes are acknowledged or
-   * pending, or one has an unknown outcome. Null restores the usual load.
-   */
-  restrict(limit: { readonly node: string; readonly count: number } | null): void;
-  /** Keeps the clients of `node` idle. Null lets them go on. */
-  holdBack(node: string | null): void;
+  /** Null restores the usual load. */
+  restrict(limit: LoadLimit | null): void;
   /** The number of operations that the load has sent to `node`. */
   requestCount(node: string): number;
 }

@@ -31,6 +31,20 @@ export interface WriteMonitor {
    */
   haveAllWritten(): boolean;
   acknowledgedWrites(): number;
+  /** Returns the latest acknowledged writes, in the order of their responses. */
+  acknowledged(): readonly AcknowledgedWrite[];
+  /** Returns the writes in flight, and the latest with an unknown outcome. */
+  open(): readonly Write[];
+}
+
+/** Times are on the cluster's clock. After a redirect, `node` is the one that has responded. */
+export interface Write {
+  readonly node: string;
+  readonly startNs: number;
+}
+
+export interface AcknowledgedWrite extends Write {
+  readonly endNs: number;
 }
 
 /** Reports whether clients are served during a fault. */

@@ -16,6 +16,8 @@ import { Waits } from './waits.ts';
 interface SchedulerSettings extends RunFacts {
   readonly random: Random;
   readonly steps: StepFeed;
+  /** The run may exceed its time limit by this much, to finish its hard cases. */
+  readonly maxExtensionMs: number;
   /** This is undefined if the system does not state it. The failover test then measures one. */
   readonly electionTimeoutMs: Range | undefined;
 }
@@ -82,7 +84,9 @@ export class Schedulers implements RunningNemesis {
     for (const beginNs of new Set(paced.map((scheduled) => scheduled.beginNs))) {
       await this.#wait.until(beginNs);
       const group = paced.filter((scheduled) => scheduled.beginNs === beginNs);
-      const settings = { random, endNs: group[0]!.endNs, maxElectionTimeoutMs, measuredFailoverMs };
+      const mustEnd = group.some(({ schedule }) => schedule.untilMs !== undefined);
+      const maxExtensionMs = mustEnd ? 0 : this.#settings.maxExtensionMs;
+      const settings = { random, endNs: group[0]!.endNs, maxExtensionMs, maxElectionTimeoutMs, measuredFailoverMs };
       await this.#start(new PacedScheduler(group, this.#ports, settings));
     }
   }

@@ -169,7 +169,7 @@ function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses
     throw new UsageError('bad-nemesis', 'nemesis partition: hard cases have replaced shape=diverge', {
       remedy:
         'Use partition:case=outdated-candidate for log=longer, case=interrupted-catch-up for log=compacted, ' +
-        'or case=diverged-follower for log=shorter. Join several with +, and omit every= and for=.',
+        'or case=rival-logs for log=shorter. Join several with +, and omit every= and for=.',
     });
   }
   const known = Object.keys({ ...scheduleOptions, ...kind.options });

@@ -14,7 +14,7 @@ const defaultPollMs = 20;
 export class Waits {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
-  readonly #endNs: number;
+  #endNs: number;
   readonly #sleeper: CancellableSleep;
   /** The latest wait for a step. It has a sleeper of its own, which the step cancels. */
   #stepSleeper: CancellableSleep | null = null;
@@ -34,6 +34,11 @@ export class Waits {
   stop(): void {
     this.#sleeper.cancel();
     this.#stepSleeper?.cancel();
+  }
+
+  /** Moves the end of the window, for the waits that begin from now on. */
+  endAt(endNs: number): void {
+    this.#endNs = endNs;
   }
 
   /** The time until the window ends. Negative afterwards. */

@@ -168,7 +168,9 @@ function countDeposedReads(operations: readonly Operation[]): number {
 /** Gives the reason of each case's last attempt. Cases with the same reason share a line. */
 function describeMissedCases({ hardCases = [] }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
-  const reasons = new Map(hardCases.filter(({ name }) => !reached.has(name)).map(({ name, outcome }) => [name, outcome]));
+  const reasons = new Map(
+    hardCases.filter(({ name }) => !reached.has(name)).map(({ name, outcome }) => [name, outcome]),
+  );
   return [...new Set(reasons.values())].map((reason) => {
     const names = [...reasons.keys()].filter((name) => reasons.get(name) === reason);
     const isAll = reached.size === 0 && names.length === reasons.size && names.length > 1;

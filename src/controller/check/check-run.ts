@@ -40,7 +40,7 @@ import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { fallbackNames } from '../scenarios/table.ts';
 import { describeUnavailable, injectsFaults } from '../scenarios/unavailable-faults.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
-import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
+import { describeDuration, machinesOf, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
 import { checkService } from './check-service.ts';
 import type { ResourceLimits } from './search-limits.ts';
@@ -90,12 +90,12 @@ export function checkRun(
 }
 
 /** An interrupted run is incomplete, so it is never valid. */
-function interruptionCheckers({ timeLimitMs }: RunSpec, history: readonly Operation[]): Checkers {
+function interruptionCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const stop = history.find((operation) => isEvent(operation, 'stopped'));
   if (stop === undefined) {
     return {};
   }
-  const reason = `the run was stopped by a signal after ${formatElapsed(stop.time ?? 0)} of ${timeLimitMs / 1000} s`;
+  const reason = `the run was stopped by a signal after ${formatElapsed(stop.time ?? 0)} of ${describeDuration(spec)}`;
   return { run: () => ({ valid: 'unknown', reason, anomalies: [] }) };
 }
 

@@ -1,37 +1,69 @@
+import type { Clock } from '../../base/ports/clock.ts';
 import { faultEventOf } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import type { TraitTable } from '../../history/operation-traits.ts';
-import type { WriteMonitor } from '../../nemesis/ports.ts';
+import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports.ts';
 
-/** Tracks whether all of `nodes` have acknowledged a write since the last fault was healed. */
+/** Nemeses poll often enough to need no more than the latest writes. */
+const maxKept = 200;
+
+/** Tracks the clients' writes, for the nemeses that follow them. */
 export function createWriteMonitor(
+  clock: Clock,
   nodes: readonly string[],
   timeoutMs: number,
   traits: TraitTable,
 ): WriteMonitor & { readonly observe: (operation: NewOperation) => void } {
-  let pendingNodes = new Set<string | undefined>(nodes);
-  /**
-   * The node asked by each process whose current operation began after the last fault was healed. A
-   * late response to an earlier one does not count.
-   */
-  const inFlight = new Map<NewOperation['process'], string | undefined>();
+  let pendingNodes = new Set(nodes);
+  let healedNs = 0;
   let writeCount = 0;
+  const inFlight = new Map<NewOperation['process'], Write>();
+  const acknowledged: AcknowledgedWrite[] = [];
+  const indeterminate: Write[] = [];
 
-  const observe = (operation: NewOperation): void => {
-    const { process, type, node } = operation;
-    if (process === 'nemesis') {
-      const phase = faultEventOf(operation)?.phase;
-      if (phase === 'healing' || phase === 'healed') {
-        inFlight.clear();
-        pendingNodes = new Set(nodes);
-      }
-    } else if (type === 'invoke' && pendingNodes.size > 0) {
-      inFlight.set(process, node);
-    } else if (type === 'ok' && traits.isClusterWrite(operation)) {
+  const complete = ({ type, node = '' }: NewOperation, write: Write): void => {
+    const { startNs } = write;
+    if (type === 'info') {
+      keep(indeterminate, { node, startNs });
+    } else if (type === 'ok') {
       writeCount++;
-      pendingNodes.delete(inFlight.get(process));
+      keep(acknowledged, { node, startNs, endNs: clock.nowNs() });
+      // A late response to a request from before the healing shows no recovery.
+      if (startNs >= healedNs) {
+        pendingNodes.delete(write.node);
+      }
     }
   };
 
-  return { timeoutMs, observe, acknowledgedWrites: () => writeCount, haveAllWritten: () => pendingNodes.size === 0 };
+  const observe = (operation: NewOperation): void => {
+    const { process, type, node = '' } = operation;
+    const write = inFlight.get(process);
+    if (process === 'nemesis') {
+      const phase = faultEventOf(operation)?.phase;
+      if (phase === 'healing' || phase === 'healed') {
+        healedNs = clock.nowNs();
+        pendingNodes = new Set(nodes);
+      }
+    } else if (type === 'invoke' && traits.isClusterWrite(operation)) {
+      inFlight.set(process, { node, startNs: clock.nowNs() });
+    } else if (write !== undefined) {
+      inFlight.delete(process);
+      complete(operation, write);
+    }
+  };
+
+  return {
+    timeoutMs,
+    observe,
+    acknowledgedWrites: () => writeCount,
+    acknowledged: () => acknowledged,
+    open: () => [...indeterminate, ...inFlight.values()],
+    haveAllWritten: () => pendingNodes.size === 0,
+  };
+}
+
+function keep<Item>(latest: Item[], item: Item): void {
+  if (latest.push(item) > maxKept) {
+    latest.shift();
+  }
 }

@@ -8,7 +8,7 @@ import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { Schedulers } from '../../nemesis/schedulers.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
 import type { Run } from '../run-state.ts';
-import { runFactsOf } from '../spec/run-spec.ts';
+import { maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
 
 /** Runs clients and nemeses until time is up and all faults are healed. The load goes on. */
 export async function applyLoadAndFaults(run: Run): Promise<void> {
@@ -72,7 +72,6 @@ function createNemeses(run: Run): RunningNemesis {
     writes,
     load: {
       restrict: (limit) => run.clients.restrict(limit),
-      holdBack: (node) => run.clients.holdBack(node),
       requestCount: (node) => run.clients.requestCount(node),
     },
   };
@@ -89,7 +88,8 @@ function scheduleNemeses({ options, cluster, steps, random }: Run, ports: FaultD
     createNemesis(spec, { ...context, random: random.fork(`nemesis ${index}`) }, facts),
   );
   const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
-  return new Schedulers(nemeses, ports, { ...facts, random, steps, electionTimeoutMs });
+  const maxExtensionMs = maxLoadMs(options) - options.timeLimitMs;
+  return new Schedulers(nemeses, ports, { ...facts, maxExtensionMs, random, steps, electionTimeoutMs });
 }
 
 /**

@@ -17,9 +17,14 @@ export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, tim
   return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
 }
 
+export function playsHardCases(config: Pick<SystemConfig, 'system' | 'nodeCount'>, specs: readonly NemesisSpec[]) {
+  const hasCases = ({ name, options }: NemesisSpec): boolean =>
+    name in faultVerbs && (Object.keys(options).length === 0 || 'case' in options);
+  return hasSpareReplica(config) && specs.some(hasCases);
+}
+
 export function allowsHardCases(context: ScenarioContext): boolean {
-  const hasStatus = context.system.status !== undefined;
-  return hasStatus && setsPace(context, context.given.timeLimitMs) && caseNemeses(context).length > 0;
+  return setsPace(context, context.given.timeLimitMs) && caseNemeses(context).length > 0;
 }
 
 export function hardCases(turn: Turn): Plan {

@@ -14,7 +14,7 @@ import { listedFaults, maySurvive } from '../../system/scenarios.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import { allowedActions, allowedFaults, allows, fitsCluster, withNemesisOptions } from './allowed-faults.ts';
-import { divergedLogCases, setsPace } from './pace.ts';
+import { divergedLogCases, playsHardCases, setsPace } from './pace.ts';
 import { hasSpareReplica, type Plan, type Turn } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
@@ -209,6 +209,9 @@ const minMsPerKind = 3000;
 /** Paced faults take turns, so a run with more kinds of them is longer. */
 function pacedStandard(turn: Turn): Plan {
   const all = standardFaults(turn);
+  if (turn.given.timeLimitMs === undefined && playsHardCases(turn, all)) {
+    return { nemeses: withDependencyFaults(all, turn, plainOptions.timeLimitMs.default) };
+  }
   const { timeLimitMs = Math.max(plainOptions.timeLimitMs.default, all.length * usualMsPerKind) } = turn.given;
   return {
     nemeses: withDependencyFaults(firstFaults(all, timeLimitMs / minMsPerKind), turn, timeLimitMs),

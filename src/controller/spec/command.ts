@@ -8,11 +8,20 @@ import { type RunOptions, runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
 
 /** Converts a run spec back to parsed option values that would produce the same spec. */
-export function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): ValuesOf<typeof runOptions> {
+export function valuesOfSpec({
+  system,
+  workload,
+  latencyUs,
+  bug,
+  timeLimitMs,
+  ...others
+}: RunSpec): ValuesOf<typeof runOptions> {
   // A planted bug has a flag of its own, and is not repeated among the system's options.
   const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
   return {
     ...others,
+    // A time limit would end the run before its hard cases are done.
+    ...(!others.finishesCases && { timeLimitMs }),
     system: system.module ?? system.name,
     systemOptions: Object.fromEntries(Object.entries(system.options).filter(([name]) => isSet(name))),
     workload: { workload: workload.module ?? workload.name, options: workload.options },

@@ -23,6 +23,7 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { survivesFullRestart } from '../scenarios/allowed-faults.ts';
+import { playsHardCases } from '../scenarios/pace.ts';
 import { fallbackSlot, planAvailable, rotationOf, type Slot, slotOf } from '../scenarios/rotation.ts';
 import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
@@ -110,6 +111,8 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     ...(plan?.unavailableFaults && { unavailableFaults: plan.unavailableFaults }),
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
     ...plain,
+    ...(values.timeLimitMs === undefined &&
+      playsHardCases({ system, nodeCount: nodes.length }, nemeses) && { finishesCases: true }),
     ...clientCounts(values, nodes.length, workload),
     opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
     recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaults?.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),

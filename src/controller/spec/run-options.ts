@@ -285,7 +285,8 @@ export const plainOptions = {
     name: 'timeLimit',
     group: 'Load',
     type: durationType(1),
-    description: 'how long clients and nemeses run; without --nemesis, the scenario may take longer',
+    description:
+      'how long clients and nemeses run; if omitted, a replicated system is tested until its hard cases are reached, for five minutes at most',
     default: 30_000,
   },
   rate: {

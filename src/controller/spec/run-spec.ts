@@ -27,6 +27,8 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly scenario?: string;
   /** The scenario's faults that the machine could not inject. They are not among `nemeses`. */
   readonly unavailableFaults?: readonly UnavailableFaults[];
+  /** Set if nobody chose `timeLimitMs`, so that the load goes on until its hard cases are done. */
+  readonly finishesCases?: true;
   readonly concurrency: number;
   readonly readers: number;
   /** The operation timeouts. Every other client of a node has the longer one. */
@@ -112,6 +114,19 @@ export function runFactsOf({ timeLimitMs, nodes, system }: RunSpec): RunFacts {
   return { timeLimitMs, hasSpareReplica: system.kind === 'replicated' && nodes.length > 2 };
 }
 
+/** This leaves time for the start and the final phases within five minutes. */
+const maxExtendedLoadMs = 270_000;
+
+/** Returns the longest time for which clients and nemeses may run. */
+export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): number {
+  return finishesCases && script === null ? Math.max(timeLimitMs, maxExtendedLoadMs) : timeLimitMs;
+}
+
+/** Such as `30 s`, or `30 to 270 s` if the load lasts until its hard cases are done. */
+export function describeDuration(spec: RunSpec): string {
+  return `${[...new Set([spec.timeLimitMs / 1000, maxLoadMs(spec) / 1000])].join(' to ')} s`;
+}
+
 /** Such as `5 nodes in Docker`. */
 export function describeNodes({ nodes, backend, kubernetes }: RunSpec): string {
   if (backend === 'sim') {
@@ -176,6 +191,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     unavailableFaults: v.exactOptional(
       v.array(v.object({ feature: v.picklist(features), reason: v.string(), faults: v.array(v.string()) })),
     ),
+    finishesCases: v.exactOptional(v.literal(true)),
     concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
     readers: count,
     opTimeoutMs: derivedOptions.opTimeoutMs.type.value,

@@ -7,6 +7,7 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
+import { hardCases } from '../../nemesis/paced/agenda.ts';
 import { periodOf } from '../../nemesis/schedule.ts';
 import { createNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
@@ -68,7 +69,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   // Creating a nemesis validates its options. The faults of a script have fixed targets and times.
   if (spec.script === null) {
     const schedules = spec.nemeses.map((nemesis) => createNemesis(nemesis, context, runFactsOf(spec)).schedule);
-    validatePace(schedules, spec, system);
+    validatePace(schedules, spec);
   }
 
   for (const nemesis of spec.nemeses) {
@@ -100,13 +101,15 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   }
 }
 
-function validatePace(schedules: readonly Schedule[], spec: RunSpec, system: SystemDefinition): void {
+function validatePace(schedules: readonly Schedule[], spec: RunSpec): void {
   const paced = schedules.filter((schedule) => schedule.kind === 'paced');
-  if (system.status === undefined && paced.some(({ playsOnlyCases }) => playsOnlyCases)) {
-    throw usageError(
-      `${systemFlag(spec)} has no \`status\`, by which case= finds the leader`,
-      'Add it, or omit case=.',
-    );
+  const named = paced.flatMap(({ cases, playsOnlyCases }) => (playsOnlyCases ? cases : []));
+  const needy = hardCases.find(({ name, needsPartitions }) => needsPartitions && named.includes(name));
+  const hasPartitions = schedules.some(
+    (schedule, index) => spec.nemeses[index]?.name === 'partition' && 'cases' in schedule && schedule.cases.length > 0,
+  );
+  if (needy !== undefined && !hasPartitions) {
+    throw usageError(`--nemesis: the hard case ${needy.name} also cuts links`, 'Add the nemesis `partition`.');
   }
 
   const periods = paced.map((schedule) => periodOf(schedule, spec.timeLimitMs));

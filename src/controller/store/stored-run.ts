@@ -37,8 +37,7 @@ import { executeRun } from '../run.ts';
 import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
-import { describeNodes } from '../spec/run-spec.ts';
+import { describeDuration, describeNodes, type RunSpec } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { versions } from '../versions.ts';
 import { moveRedacted } from './redacted-files.ts';
@@ -540,13 +539,13 @@ class Recorder {
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
     const hasNews = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
-    const { system, workload, timeLimitMs, seed } = options;
+    const { system, workload, seed } = options;
     const facts = [
       system.name,
       describeKind(this.#cluster.system),
       describeNodes(options),
       workload.name,
-      `${timeLimitMs / 1000} s`,
+      describeDuration(options),
       `seed ${seed}`,
     ];
     this.#request.onProgress({

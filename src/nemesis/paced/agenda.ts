@@ -1,12 +1,13 @@
-// The order of a paced run. Nemeses take turns, and each goes through its hard cases and then
-// through its plain faults, again and again. The seed shuffles both orders.
+// The order of a paced run. Nemeses take turns. Each makes a *pass* through its hard cases, retries
+// those that it missed, and goes on with plain faults; then it begins another pass. The seed
+// shuffles both orders. A run without a time limit lasts until the first cases are all done.
 
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
 import { ShuffledCycle } from '../options.ts';
 import type { ScheduledNemesis } from '../ports.ts';
 import { electionCases } from './election-cases.ts';
-import type { HardCase } from './hard-case.ts';
+import type { CaseResult, HardCase } from './hard-case.ts';
 import { logCases } from './log-cases.ts';
 
 export const hardCases: readonly HardCase[] = [...electionCases, ...logCases];
@@ -19,15 +20,29 @@ const plainFaultsPerPass = 6;
 const casesPerTurn = 3;
 /** Each action needs a turn without a fault before it can be interrupted. */
 const actionTurns = 4;
+/** A case is played until it is reached, or has been raced so often, or missed so often. */
+const maxAttempts = 3;
+
+interface Pass {
+  readonly isFirst: boolean;
+  /** These cases are still to be played, in this order. */
+  readonly queue: { readonly hardCase: HardCase; raced: number; missed: number }[];
+  plainFaultsLeft: number;
+}
 
 export class Agenda {
+  /** This nemesis cuts the links that a case of another one needs. */
+  readonly partitioner: PacedNemesis | undefined;
   readonly #nemeses: readonly PacedNemesis[];
   readonly #random: Random;
   readonly #turns: ShuffledCycle<PacedNemesis>;
-  /** The rest of each nemesis's pass. Null stands for a plain fault. */
-  readonly #passes = new Map<PacedNemesis, (HardCase | null)[]>();
+  readonly #passes = new Map<PacedNemesis, Pass>();
+  readonly #played = new Set<HardCase>();
 
   constructor(nemeses: readonly PacedNemesis[], random: Random) {
+    this.partitioner = nemeses.find(
+      ({ nemesis, schedule }) => nemesis.name === 'partition' && schedule.cases.length > 0,
+    );
     this.#nemeses = nemeses;
     this.#random = random;
     const turns = nemeses.flatMap((paced) => Array.from({ length: turnCountOf(paced) }, () => paced));
@@ -39,8 +54,24 @@ export class Agenda {
     return this.#nemeses.filter(({ roundCount, schedule }) => roundCount === 0 && !schedule.playsOnlyCases);
   }
 
-  nextNemesis(): PacedNemesis {
-    return this.#turns.next();
+  /** Returns the nemeses that have yet to finish their first hard cases, or else two rotations. */
+  get unfinished(): readonly PacedNemesis[] {
+    return this.#nemeses.filter((paced) => {
+      const { isFirst, queue } = this.#passOf(paced);
+      return paced.schedule.cases.length > 0 ? isFirst && queue.length > 0 : paced.roundCount < 2 * turnCountOf(paced);
+    });
+  }
+
+  /** Returns the hard cases that no nemesis has played. */
+  get unplayed(): readonly HardCase[] {
+    const planned = new Set(this.#nemeses.flatMap((paced) => this.#casesOf(paced)));
+    return [...planned].filter((hardCase) => !this.#played.has(hardCase));
+  }
+
+  /** Skips the turns of all but `candidates`, which must not be empty. */
+  nextNemesis(candidates = this.#nemeses): PacedNemesis {
+    const next = this.#turns.next();
+    return candidates.includes(next) ? next : this.nextNemesis(candidates);
   }
 
   /** Counts a turn, and returns its one-based number. */
@@ -48,25 +79,49 @@ export class Agenda {
     return ++paced.roundCount;
   }
 
-  /** Returns null if a plain fault is next. `status` shows which fields the system reports. */
-  nextCase(paced: PacedNemesis, status: ReportedStatus): HardCase | null {
-    const pass = this.#passes.get(paced) ?? [];
-    this.#passes.set(paced, pass);
-    if (pass.length === 0) {
-      // A case that was asked for by name is never left out, so the results say if it is missed.
-      const { playsOnlyCases } = paced.schedule;
-      const playable = casesOf(paced).filter(({ needs }) => playsOnlyCases || !needs || status[needs] !== undefined);
-      const plainFaults = Array.from({ length: playsOnlyCases ? 0 : plainFaultsPerPass }, () => null);
-      pass.push(...this.#random.shuffle(playable), ...plainFaults);
+  /** Returns null if a plain fault is next. A case stays next until `recordResult`. */
+  nextCase(paced: PacedNemesis): HardCase | null {
+    let pass = this.#passOf(paced);
+    if (pass.queue.length === 0 && pass.plainFaultsLeft <= 0) {
+      pass = this.#createPass(paced, false);
+      this.#passes.set(paced, pass);
     }
-    return pass.shift() ?? null;
+    if (pass.queue.length === 0) {
+      pass.plainFaultsLeft--;
+    }
+    return pass.queue[0]?.hardCase ?? null;
+  }
+
+  /** `suspectCount` is the number of nodes that may have been the leader. Each gets its attempts. */
+  recordResult(paced: PacedNemesis, { kind }: CaseResult, suspectCount: number): void {
+    const { queue } = this.#passOf(paced);
+    const entry = queue.shift()!;
+    this.#played.add(entry.hardCase);
+    if (kind === 'raced' && ++entry.raced < maxAttempts) {
+      queue.push(entry);
+    } else if (kind === 'missed' && ++entry.missed < maxAttempts * suspectCount) {
+      // A wrong guess leaves the leader in place, so the next node is tried right away.
+      queue.splice(entry.missed % suspectCount === 0 ? queue.length : 0, 0, entry);
+    }
+  }
+
+  #passOf(paced: PacedNemesis): Pass {
+    return getOrCreate(this.#passes, paced, () => this.#createPass(paced, true));
+  }
+
+  #createPass(paced: PacedNemesis, isFirst: boolean): Pass {
+    const queue = this.#random.shuffle(this.#casesOf(paced)).map((hardCase) => ({ hardCase, raced: 0, missed: 0 }));
+    return { isFirst, queue, plainFaultsLeft: paced.schedule.playsOnlyCases ? 0 : plainFaultsPerPass };
+  }
+
+  #casesOf({ schedule }: PacedNemesis): readonly HardCase[] {
+    return hardCases.filter(
+      ({ name, needsPartitions }) =>
+        schedule.cases.includes(name) && (!needsPartitions || this.partitioner !== undefined),
+    );
   }
 }
 
-function turnCountOf(paced: PacedNemesis): number {
-  return paced.nemesis.name === 'action' ? actionTurns : 1 + Math.floor(casesOf(paced).length / casesPerTurn);
-}
-
-function casesOf({ schedule }: PacedNemesis): readonly HardCase[] {
-  return hardCases.filter(({ name }) => schedule.cases.includes(name));
+function turnCountOf({ nemesis, schedule }: PacedNemesis): number {
+  return nemesis.name === 'action' ? actionTurns : 1 + Math.floor(schedule.cases.length / casesPerTurn);
 }

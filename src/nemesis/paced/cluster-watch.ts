@@ -46,7 +46,7 @@ export class ClusterWatch {
   readonly #writes: WriteMonitor;
   readonly #wait: Waits;
   readonly #times: ElectionTimes;
-  readonly #failoversMs: number[] = [];
+  #failoversMs: number[] = [];
   /** The writes before the current round, when the cluster was healthy. */
   #sample: readonly Write[] = [];
   #guessCount = 0;
@@ -140,7 +140,11 @@ export class ClusterWatch {
   }
 
   /** Resolves to a matching status of one of `nodes`, with the highest term, or null on timeout. */
-  forStatus(nodes: readonly string[], matches: (status: ReportedStatus) => boolean, timeoutMs = this.reactionTimeoutMs) {
+  forStatus(
+    nodes: readonly string[],
+    matches: (status: ReportedStatus) => boolean,
+    timeoutMs = this.reactionTimeoutMs,
+  ) {
     return this.#poll(timeoutMs, async () => {
       const matching = (await this.statuses(nodes)).filter(matches);
       return matching.toSorted((a, b) => b.term - a.term)[0] ?? null;
@@ -213,7 +217,12 @@ export class ClusterWatch {
     }
     const count = this.hasStatus ? random.integer(fewWrites, writesPerSample) : writesPerSample;
     await this.forWrites(count, this.nodes, 2 * this.electionMs);
+    const isFirstSample = this.#sample.length === 0;
     this.#sample = this.#writes.acknowledged().slice(-writesPerSample);
+    if (isFirstSample && !this.knowsLeader) {
+      // In a system without a leader, the failover test has measured an ordinary gap between writes.
+      this.#failoversMs = this.#failoversMs.filter((durationMs) => durationMs >= this.#stallMs());
+    }
 
     if (this.hasStatus) {
       return this.forLeader(this.nodes, 0);

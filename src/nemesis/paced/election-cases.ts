@@ -198,7 +198,10 @@ const rivalCandidates: HardCase = {
     const candidates = followers.slice(0, 2);
     load.restrict({ nodes: [] });
     await watch.sleep(0.2);
-    const [pause] = await Promise.all([context.disable(...watch.except(...candidates)), context.separate(...candidates)]);
+    const [pause] = await Promise.all([
+      context.disable(...watch.except(...candidates)),
+      context.separate(...candidates),
+    ]);
 
     // With pre-votes, or without terms in the status, the terms stay equal until the timeout.
     const readTerms = async () => [...new Set((await watch.statuses(candidates)).map(({ term }) => term))];

@@ -2,13 +2,14 @@
 // have caught up. It is a hard case, or a plain fault that lasts until the cluster has reacted.
 //
 // Rounds never overlap, and each heals its faults, also if the run is stopped. Every nemesis gets
-// at least one round, even after the time limit, unless it plays only hard cases.
+// at least one round, even after the time limit, unless it plays only hard cases. If the user has
+// set no time limit, the run is *extended* until its agenda is finished.
 
 import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
-import { beginEvent, endEvent } from '../../history/events.ts';
+import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { split } from '../faults/partition-shapes.ts';
 import { healFault, injectFault, queryLeader } from '../inject.ts';
 import type { ChosenFault, Fault, FaultTarget } from '../nemesis.ts';
@@ -33,10 +34,16 @@ const neededElections = { fault: 1.5, hardCase: 3, round: 4 };
 const longFaultGap = 4;
 /** A fault that comes too late for the time limit still gets this long to show an effect. */
 const overtimeFaultMs = 1000;
+/** A cluster that misses so many recoveries in a row is left to the checks. */
+const maxFailedRecoveries = 2;
+
+const endedFirst = missed('the run ended first');
 
 export interface PaceSettings {
   readonly random: Random;
   readonly endNs: number;
+  /** The run may go on for this much longer, to finish its hard cases. */
+  readonly maxExtensionMs: number;
   /** The failover test has measured this, if the system states no election timeout. */
   readonly measuredFailoverMs: number | undefined;
   /** Undefined if the system does not state it. Its failovers are then measured. */
@@ -51,22 +58,29 @@ export class PacedScheduler implements RunningNemesis {
   readonly #agenda: Agenda;
   readonly #active = new Set<CaseFault>();
   readonly #hits = new Map<string, number>();
+  readonly #settings: PaceSettings;
   #longFaultDueMs: number;
+  #failedRecoveries = 0;
+  #isExtended = false;
 
   constructor(nemeses: readonly PacedNemesis[], ports: FaultDeps, settings: PaceSettings) {
     this.#ports = ports;
+    this.#settings = settings;
     this.#random = settings.random;
     this.#wait = new Waits(ports.cluster, settings.endNs);
-    this.#watch = new ClusterWatch(ports, this.#wait, settings.maxElectionTimeoutMs);
+    this.#watch = new ClusterWatch(ports, this.#wait, {
+      statedMs: settings.maxElectionTimeoutMs,
+      failoverTimeoutMs: ports.service?.timeoutMs,
+    });
     this.#agenda = new Agenda(nemeses, settings.random.fork('agenda'));
     if (settings.measuredFailoverMs !== undefined) {
       this.#watch.recordFailover(settings.measuredFailoverMs);
     }
 
     // A short run ends with its long fault, unless that would take more than a third of it.
-    const { limitMs } = this.#watch;
-    const lastChanceMs = Math.max(2 * limitMs, this.#wait.remainingMs() - limitMs);
-    this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * limitMs, lastChanceMs);
+    const { longFaultMs } = this.#watch;
+    const lastChanceMs = Math.max(2 * longFaultMs, this.#wait.remainingMs() - longFaultMs);
+    this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * longFaultMs, lastChanceMs);
     // The failover test of a paced nemesis was a long fault.
     if (nemeses.some(({ roundCount }) => roundCount > 0)) {
       this.#planNextLongFault();
@@ -78,11 +92,11 @@ export class PacedScheduler implements RunningNemesis {
       const leader = await this.#awaitCalm();
       const paced = this.#nextNemesis();
       if (paced === undefined) {
-        return;
+        return this.#recordUnplayed();
       }
       const { playsOnlyCases } = paced.schedule;
       const hasTime = this.#hasSpareTimeFor(neededElections.hardCase) && (playsOnlyCases || !this.#isLongFaultDue());
-      const hardCase = leader !== null && hasTime ? this.#agenda.nextCase(paced, leader) : null;
+      const hardCase = leader !== null && hasTime ? this.#agenda.nextCase(paced) : null;
       if (leader !== null && hardCase !== null) {
         await this.#playCase(paced, hardCase, leader);
       } else if (!playsOnlyCases) {
@@ -109,7 +123,7 @@ export class PacedScheduler implements RunningNemesis {
   }
 
   #isLongFaultDue(): boolean {
-    return this.#hasSpareTimeFor(0) && this.#nowMs() >= this.#longFaultDueMs;
+    return !this.#isExtended && this.#hasSpareTimeFor(0) && this.#nowMs() >= this.#longFaultDueMs;
   }
 
   /** Returns undefined if the run is over. */
@@ -117,23 +131,43 @@ export class PacedScheduler implements RunningNemesis {
     if (this.#wait.isStopped) {
       return undefined;
     }
-    return this.#hasSpareTimeFor(neededElections.fault) ? this.#agenda.nextNemesis() : this.#agenda.waiting[0];
+    const agenda = this.#agenda;
+    if (!this.#hasSpareTimeFor(neededElections.fault)) {
+      return agenda.waiting[0];
+    }
+    return this.#isExtended ? agenda.nextNemesis(agenda.unfinished) : agenda.nextNemesis();
   }
 
-  /** Lets the cluster recover and serve a little. Resolves to its leader, if it has recovered. */
+  /** Lets the cluster recover. Resolves to its leader, if it is ready for a hard case. */
   async #awaitCalm(): Promise<ReportedStatus | null> {
     const watch = this.#watch;
-    const hasRecovered = await watch.forRecovery();
-    if (!watch.showsElections) {
-      // An acknowledged write does not show that a node has caught up.
-      await watch.sleep(1 + this.#random.fraction());
-      return null;
+    this.#updateExtension();
+    const leader = await watch.forCalm(this.#random, this.#isExtended ? watch.reactionTimeoutMs : watch.longFaultMs);
+    if (this.#hasTimeFor(0)) {
+      this.#failedRecoveries = leader === null ? this.#failedRecoveries + 1 : 0;
     }
-    if (!hasRecovered) {
-      return null;
+    this.#updateExtension();
+    return watch.hasElections ? leader : null;
+  }
+
+  #updateExtension(): void {
+    const { endNs, maxExtensionMs } = this.#settings;
+    const canPlay = this.#watch.hasElections && this.#failedRecoveries < maxFailedRecoveries;
+    this.#isExtended = maxExtensionMs > 0 && canPlay && this.#agenda.unfinished.length > 0;
+    this.#wait.endAt(this.#isExtended ? endNs + maxExtensionMs * 1e6 : endNs);
+  }
+
+  /** Records the cases that were never played, so that the verdict can say why. */
+  #recordUnplayed(): void {
+    let { outcome } = endedFirst;
+    if (!this.#watch.hasElections) {
+      outcome = 'no election was seen after the loss of a node';
+    } else if (this.#failedRecoveries >= maxFailedRecoveries) {
+      outcome = 'the nodes did not all catch up with one leader';
     }
-    await watch.forWrites(this.#random.integer(fewWrites, 4 * fewWrites), 2 * watch.electionMs);
-    return watch.forLeader(watch.nodes, 0);
+    for (const { name } of this.#agenda.unplayed) {
+      recordEvent(this.#ports.record, 'hard-case', { name, title: name, reached: false, outcome, faults: [] });
+    }
   }
 
   async #playFault(paced: PacedNemesis): Promise<void> {
@@ -145,7 +179,7 @@ export class PacedScheduler implements RunningNemesis {
     }
 
     const isLong = this.#isLongFaultDue() && paced.nemesis.impact !== 'planned-change';
-    const { fault, leader } = await this.#injectPlain(paced, isLong && this.#watch.showsElections);
+    const { fault, leader } = await this.#injectPlain(paced, isLong && this.#watch.hasElections);
     const reaction = this.#awaitReaction(paced, fault, leader);
     await (isLong ? this.#holdLong(reaction) : reaction);
 
@@ -184,24 +218,21 @@ export class PacedScheduler implements RunningNemesis {
     const disables = nemesis.name in faultVerbs;
     const forcesFailover = disables && leavesQuorum && hit.some((node) => node === leader);
     if (forcesFailover && this.#hasTimeFor(1)) {
-      const successor = await watch.forLeader(watch.except(...hit));
-      if (successor !== null) {
-        watch.recordFailover(this.#nowMs() - sinceMs);
-      }
+      await watch.forSuccessor(watch.except(...hit), watch.longFaultMs);
     } else {
       const isQuick = (disables && leavesQuorum) || nemesis.impact === 'planned-change';
       const availableMs = Math.max(overtimeFaultMs, this.#wait.remainingMs());
       await this.#wait.sleep(Math.min(availableMs, (isQuick ? 1 : 2) * watch.electionMs));
     }
     if (leavesQuorum) {
-      await watch.forWrites(fewWrites, watch.limitMs - (this.#nowMs() - sinceMs));
+      await watch.forWrites(fewWrites, watch.nodes, watch.longFaultMs - (this.#nowMs() - sinceMs));
     }
   }
 
   /** Some outages begin only when a connection, a lease or a request times out. */
   async #holdLong(reaction: Promise<void>): Promise<void> {
     const watch = this.#watch;
-    const endMs = this.#nowMs() + watch.limitMs;
+    const endMs = this.#nowMs() + watch.longFaultMs;
     await reaction;
     await watch.sleep((endMs - this.#nowMs()) / watch.electionMs);
     this.#planNextLongFault();
@@ -210,37 +241,40 @@ export class PacedScheduler implements RunningNemesis {
   #planNextLongFault(): void {
     const watch = this.#watch;
     // If no election shows that the cluster has noticed a fault, about every other one is long.
-    this.#longFaultDueMs = this.#nowMs() + (watch.showsElections ? longFaultGap : 0.5) * watch.limitMs;
+    this.#longFaultDueMs = this.#nowMs() + (watch.hasElections ? longFaultGap : 0.5) * watch.longFaultMs;
   }
 
   async #playCase(paced: PacedNemesis, hardCase: HardCase, initial: ReportedStatus): Promise<void> {
     const { cluster, record } = this.#ports;
     const round = this.#agenda.beginRound(paced);
     const faults: string[] = [];
-    const context = this.#createContext(paced.nemesis.name as CaseNemesis, initial, (target) => {
+    const context = this.#createContext(paced, initial, (injector, target) => {
       // A later fault must not wait for a query of the leader, which may take a timeout.
-      const leader = faults.length === 0 ? initial.node : cluster.inspector?.leader?.();
+      const isKnown = faults.length === 0 && this.#watch.knowsLeader;
+      const leader = isKnown ? initial.node : cluster.inspector?.leader?.();
       const name = `${paced.name}-${round}.${faults.length + 1}`;
       faults.push(name);
-      return this.#inject(paced, name, { target, fault: paced.nemesis.createFault(target, cluster) }, leader);
+      return this.#inject(injector, name, { target, fault: injector.nemesis.createFault(target, cluster) }, leader);
     });
 
-    const { name, needs } = hardCase;
+    const { name } = hardCase;
     beginEvent(record, 'hard-case', { name });
-    const isPlayable = needs === undefined || initial[needs] !== undefined;
-    const played = isPlayable ? await hardCase.play(context) : missed(`the status has no ${needs}`);
-    const result = this.#hasTimeFor(0) ? played : missed('the run ended first');
+    const played = await hardCase.play(context);
+    const result = this.#hasTimeFor(0) ? played : endedFirst;
     context.load.restrict(null);
-    context.load.holdBack(null);
     await this.#healAll();
-    endEvent(record, 'hard-case', { name, title: hardCase.title(context), ...result, faults });
+
+    const reached = result.kind === 'reached' || result.kind === 'raced';
+    endEvent(record, 'hard-case', { name, title: hardCase.title(context), reached, outcome: result.outcome, faults });
+    this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
   }
 
   #createContext(
-    nemesis: CaseNemesis,
+    paced: PacedNemesis,
     initial: ReportedStatus,
-    inject: (target: FaultTarget) => Promise<CaseFault>,
+    inject: (injector: PacedNemesis, target: FaultTarget) => Promise<CaseFault>,
   ): CaseContext {
+    const nemesis = paced.nemesis.name as CaseNemesis;
     const watch = this.#watch;
     const random = this.#random;
     const leader = initial.node;
@@ -256,10 +290,11 @@ export class PacedScheduler implements RunningNemesis {
       random,
       watch,
       load: present(this.#ports.load, 'hard cases require control of the load'),
-      disable: (...nodes) => inject(this.#targetOf(nemesis, nodes)),
+      disable: (...nodes) => inject(paced, this.#targetOf(nemesis, nodes)),
       separate: (...nodes) => {
         const [side, ...sides] = nodes.toSorted().map((node) => [node]);
-        return inject({ shape: 'bridge', groups: [side, watch.except(...nodes), ...sides] });
+        const partitioner = present(this.#agenda.partitioner, 'the case needs a partition nemesis');
+        return inject(partitioner, { shape: 'bridge', groups: [side, watch.except(...nodes), ...sides] });
       },
     };
   }

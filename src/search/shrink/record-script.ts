@@ -6,7 +6,7 @@ import { failureName, failureOf } from '../../controller/failure.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
 import { isEvent, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
@@ -45,7 +45,7 @@ interface FailedScript {
 
 /** Executes `recordScript` in a process of the pool. */
 export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<FailedScript | null> {
-  return pool.run(new URL('./record-script.js', import.meta.url), run, { timeLimitMs: run.options.timeLimitMs });
+  return pool.run(new URL('./record-script.js', import.meta.url), run, { timeLimitMs: maxLoadMs(run.options) });
 }
 
 /**
