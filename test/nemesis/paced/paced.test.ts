@@ -1,9 +1,10 @@
 // @module-tag integration
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { FaultRecord } from '../../../src/checker/verdict.ts';
 import type { ScriptedOperation } from '../../../src/controller/script.ts';
 import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
+import { commandOf } from '../../../src/controller/spec/command.ts';
 import { definitionsOf } from '../../../src/controller/spec/user-module.ts';
 import { hardCases } from '../../../src/nemesis/paced/agenda.ts';
 import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
@@ -29,11 +30,15 @@ const { observer: _observer, tuning: _tuning, ...opaque } = raft;
 it.each([
   ['partition', 22_000],
   ['pause', 10_000],
-  ['kill', 10_000],
+  ['kill', 14_000],
 ] as const)('%s reaches all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
   const { reached, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
   expect(reached).toEqual(
-    new Set(hardCases.filter(({ nemeses }) => nemeses.includes(nemesis)).map(({ name }) => name)),
+    new Set(
+      hardCases
+        .filter(({ nemeses, needsPartitions }) => nemeses.includes(nemesis) && !needsPartitions)
+        .map(({ name }) => name),
+    ),
   );
   expect(new Set(faults.flatMap(({ hit }) => hit)).size).toBe(5);
   expect(stats.byFunction['read-end']?.ok).toBeGreaterThan(20);
@@ -74,16 +79,47 @@ it('leaves the test of failover to an earlier nemesis with a schedule', async ()
   expect(faults[1]?.startTime).toBeGreaterThan(faults[0]!.endTime!);
 });
 
-it('is paced by writes without a status', async () => {
-  const { status: _status, ...system } = opaque;
-  const { faults, reached } = await run('partition', {
-    system: systemOf({ ...system, kind: 'replicated' }),
-    nodeCount: 3,
-    timeLimitMs: 18_000,
+describe('without a time limit, on three nodes', () => {
+  const { status, ...withoutStatus } = opaque;
+  const onlyIsLeader: SystemDefinition = {
+    ...opaque,
+    status: async (node, cluster) => ({ isLeader: (await status!(node, cluster)).isLeader }),
+  };
+
+  it.each([
+    ['only isLeader', onlyIsLeader],
+    ['no status', withoutStatus],
+  ])('goes on until the cases are reached, with %s', async (_, system) => {
+    const { timeLimitMs: _limit, ...open } = light;
+    const request = {
+      ...open,
+      nemeses: ['partition'],
+      system: systemOf(system),
+      nodeCount: 3,
+      concurrency: { perNode: 6 },
+    };
+    const spec = specOf(request, 1);
+    const { results } = await simulateRun(spec, definitionsOf(requestOf(request)));
+    const attempts = results.hardCases ?? [];
+
+    expect(results.valid, results.summary).toBe(true);
+    expect(new Set(attempts.filter(({ reached }) => reached).map(({ name }) => name)).size).toBe(6);
+    expect(attempts.findLast(({ name }) => name === 'interrupted-catch-up')?.outcome).toContain('no snapshotIndex');
+    expect(attempts.filter(({ name, reached }) => name === 'lagging-candidate' && reached)).toHaveLength(3);
+    expect(results.faults.at(-1)!.startTime).toBeGreaterThan(30e9);
+    expect(commandOf(spec)).not.toContain('timeLimit');
   });
-  expect(reached.size).toBe(0);
-  expect(faults.filter((fault) => secondsOf(fault) < 3).length).toBeGreaterThan(0);
-  expect(faults.filter((fault) => secondsOf(fault) > 4.9).length).toBeGreaterThan(0);
+});
+
+it('keeps to a time limit, and names the cases for which it left no time', async () => {
+  const { hardCases: attempts = [], faults } = await run('partition', { nodeCount: 3, rate: 20 });
+  expect(faults.at(-1)!.stopTime).toBeLessThan(11e9);
+  expect(new Set(attempts.map(({ name }) => name)).size).toBe(7);
+  expect(attempts.at(-1)).toMatchObject({ reached: false, outcome: 'the run ended first', faults: [] });
+});
+
+it('refuses a case that needs partitions in a run without them', () => {
+  expect(() => specOf({ ...light, nemeses: ['pause:case=rival-candidates'] }, 1)).toThrow('also cuts links');
 });
 
 it('gives every nemesis a turn, even if time is short', async () => {
