@@ -91,16 +91,18 @@ export function combining(
  * in later terms. A node that restarts at once gets messages that were meant for its former self.
  */
 export function stalledLinks(turn: Turn): Plan {
-  const { random } = turn;
-  const { electionMs } = timesOf(turn);
-  const delay = `${Math.ceil(random.pick([0.3, 0.6, 1.2]) * electionMs)}ms`;
-  const stall = nemesisSpec('network', { target: random.pick(['one', 'all']), fault: 'delay', delay });
-  const crashes = ['kill', 'power'].filter((name) => allows(turn, name));
-  const restarts = random
-    .shuffle(crashes)
-    .slice(0, 1)
-    .map((name) => nemesisSpec(name, { target: 'one', for: '10ms' }));
-  return densePlan(turn, [stall, ...restarts]);
+  const { given, random } = turn;
+  const { electionMs, timeLimitMs } = timesOf(turn);
+  // With longer delays on all links, no election would ever end.
+  const target = random.pick(['one', 'all']);
+  const delayMs = Math.ceil(random.pick(target === 'all' ? [0.15, 0.3] : [0.6, 2]) * electionMs);
+  const fromMs = Math.floor((given.timeLimitMs ?? timeLimitMs) / 10);
+  const stall = nemesisSpec('network', { target, fault: 'delay', delay: `${delayMs}ms`, from: `${fromMs}ms` });
+
+  // Each start may trigger the next crash, and starts cost much CPU time.
+  const [crash] = random.shuffle(['kill', 'power'].filter((name) => allows(turn, name)));
+  const restarts = crash === undefined ? [] : [nemesisSpec(crash, { target: 'one', for: '10ms', times: 30 })];
+  return { ...densePlan(turn, [stall, ...restarts]), rate: Math.ceil(5000 / electionMs) };
 }
 
 export function tornWrites(turn: Turn): Plan {
@@ -166,8 +168,9 @@ export function densePlan(turn: Turn, faults: readonly NemesisSpec[]): Plan {
   return {
     nemeses,
     timeLimitMs,
-    // It costs a tenth of a short run, and many of those restart nodes anyway.
-    ...(random.integer(1, 4) > 1 && { finalRestart: 'none' }),
+    // It costs a tenth of a short run, and many of those restart nodes anyway. But as a power
+    // cut, it is the surest test of durability.
+    ...(random.integer(1, 4) > 1 && !faults.some(({ name }) => name === 'power') && { finalRestart: 'none' }),
     rate: Math.ceil((random.pick([1, 2, 3]) * 1000) / electionMs),
     concurrency: { perNode: random.pick([2, 4]) },
     opTimeoutMs: [16 * electionMs, 16 * electionMs],
