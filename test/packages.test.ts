@@ -153,6 +153,8 @@ describe('the installed packages', { tags: 'slow' }, () => {
         'docs/guides/kubernetes.md',
         'examples/kubernetes/role.yaml',
         'examples/kubernetes/runner.Dockerfile',
+        'examples/rafts/hashicorp-raft/go.sum',
+        'examples/rafts/textbook/package.json',
         'dist/simulator/redis.wasm',
       ]),
     );

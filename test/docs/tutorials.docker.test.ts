@@ -13,15 +13,16 @@ describe.runIf(await needsDocker()).concurrent('a reader can follow', () => {
   // The page's runs take half an hour, and pysyncobj does not fail in each.
   // `npm run verdicts -- found` reproduces its bugs.
   it.runIf(needsProgram('go', 'version') && needsProgram('pip', '--version'))(
-    'your-own-raft, with single short runs, and without faults for pysyncobj',
+    'your-own-raft, with single short runs in Docker, and without faults for pysyncobj',
     async () => {
+      const short = '--time-limit 4 --final-restart none';
       const partition = '--nemesis partition:nodes=n1:at=1:for=1';
       await followTutorial('your-own-raft', {
-        environment: { RAFT_CHAOS_TIME_LIMIT: '4', RAFT_CHAOS_FINAL_RESTART: 'none', RAFT_CHAOS_SEED: '1' },
+        environment: { RAFT_CHAOS_SEED: '1' },
         substitutions: {
-          'hashicorp-raft/system.ts --seeds 5': `hashicorp-raft/system.ts ${partition}`,
-          'pysyncobj/system.ts --seeds 5': 'pysyncobj/system.ts --nemesis none',
-          './my-node': `'${root}/test/verdicts/accuracy/maelstrom/ok-proxy.mjs' --nemesis none`,
+          'hashicorp-raft/system.ts --seed 1': `hashicorp-raft/system.ts ${partition} ${short}`,
+          'pysyncobj/system.ts --seeds 5': `pysyncobj/system.ts --nemesis none ${short}`,
+          './my-node': `'${root}/test/verdicts/accuracy/maelstrom/ok-proxy.mjs' --nemesis none ${short}`,
         },
       });
     },

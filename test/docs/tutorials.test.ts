@@ -34,17 +34,13 @@ it('quoted output may differ in numbers and line breaks, but not in words or ord
 });
 
 describe('your-own-raft', () => {
-  it.each(['hashicorp-raft/system.ts', 'hashicorp-raft/main.go', 'pysyncobj/system.ts', 'pysyncobj/server.py'])(
-    'shows examples/rafts/%s as it is',
-    (file) => {
-      expect(tutorialAt('your-own-raft').files[file]).toBe(pageAt(`examples/rafts/${file}`));
-    },
-  );
+  it.each(['pysyncobj/system.ts', 'pysyncobj/server.py'])('shows examples/rafts/%s as it is', (file) => {
+    expect(tutorialAt('your-own-raft').files[file]).toBe(pageAt(`examples/rafts/${file}`));
+  });
 
-  it("fetches the Go example's versions", () => {
-    const modules = captured(pageAt('docs/tutorials/your-own-raft.md'), /(github\.com\S+@v\S+)/g);
-    const required = captured(pageAt('examples/rafts/hashicorp-raft/go.mod'), /^\t(\S+ v\S+)$/gm);
-    expect(modules.map((module) => module.replace('@', ' '))).toEqual(required);
+  it('edits a line that the textbook Raft has', () => {
+    const [removed] = captured(pageAt('docs/tutorials/your-own-raft.md'), /^```diff\n-(.*\n)/gm);
+    expect(pageAt('examples/rafts/textbook/raft.js')).toContain(removed);
   });
 });
 
