@@ -15,8 +15,8 @@ export interface SimulatedSystem extends SystemDefinition {
 
 /** The clients of a simulated system. Their code runs in virtual time. */
 export interface SimulatedClients {
-  /** The system's definition, with functions that run on the clients' simulated machine. */
-  readonly system: SystemDefinition;
+  /** These fields replace those of the definition. Their functions run on the clients' machine. */
+  readonly system: Partial<SystemDefinition>;
   /**
    * Sends the clients' HTTP requests to the nodes. Null if the nodes use `SimulatedMachine.server`
    * instead of serving HTTP.

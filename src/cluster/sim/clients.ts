@@ -62,7 +62,7 @@ export class SimClients {
       this.#client = http;
       this.#statusClient = http;
     }
-    return system;
+    return { ...definition, ...system };
   }
 
   get isRunning(): boolean {

@@ -195,7 +195,7 @@ async function startClients(
 ): Promise<SimulatedClients> {
   const { program, loadedSystem } = await loadSystemModule(machine, definition, module);
   return {
-    system: { ...definition, ...bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)) },
+    system: bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)),
     http: definition.program === undefined ? null : createHttpClient(program, clock, staysConnected),
     callerClock: () => (isCurrentProcess(program.process) ? machine.clock : clock),
   };

@@ -227,6 +227,12 @@ describe('the textbook Raft', { tags: 'slow' }, () => {
     );
   }
 
+  it('is valid with its traces turned off', async () => {
+    const module = join(root, 'examples/rafts/textbook/system.ts');
+    const { checkers } = await simulate(module, { systemOptions: { traces: 'no' }, ...withoutFaults });
+    expect(checkers['protocol']).toMatchObject({ valid: true });
+  });
+
   it('is invalid if all nodes claim to lead term 1', async () => {
     const module = join(root, 'test/verdicts/accuracy/systems/raft-status.mjs');
     const { anomalies } = await simulate(module, { systemOptions: { style: 'bad-two-leaders' }, ...withoutFaults });
