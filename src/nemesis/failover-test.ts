@@ -144,7 +144,7 @@ export class FailoverTest {
     }
 
     const aim = start.node ?? (measuresElection ? await findLeader(cluster, leaderTimeoutMs) : null) ?? suspect;
-    const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.roundCount + 1);
+    const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.roundCount + 1, suspect);
     const { leader } = await queryLeader(this.#ports);
     const isMeasured = measuresElection && mayForceElection(fault, leader);
     if (tester.schedule.kind === 'dense' && !isMeasured && this.#plan.service === undefined) {

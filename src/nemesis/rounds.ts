@@ -171,19 +171,28 @@ export class Rounds implements RunningNemesis {
  */
 const maxAttempts = 10;
 
+/** Prefers a fault that hits `victim`. The node `first` may be spared, as by a bridge. */
 export async function chooseQuorumPreserving(
   nemesis: Nemesis,
   cluster: Cluster,
   first: string | undefined,
   round: number,
+  victim?: string,
 ): Promise<ChosenFault> {
+  let fallback: ChosenFault | undefined;
   for (let attempt = 1; ; attempt++) {
     const chosen = await nemesis.choose(cluster, first, round);
     const { leavesQuorum, hit, hub } = chosen.fault;
     // Nodes that share a dependency may never talk to each other, so such a cut may drop nothing.
     const isBridgedByDependency = hit.length === 0 && hub !== undefined && !servingNodes(cluster).includes(hub);
-    if (attempt === maxAttempts || (leavesQuorum && !isBridgedByDependency)) {
-      return chosen;
+    if (leavesQuorum && !isBridgedByDependency) {
+      if (victim === undefined || hit.includes(victim)) {
+        return chosen;
+      }
+      fallback ??= chosen;
+    }
+    if (attempt === maxAttempts) {
+      return fallback ?? chosen;
     }
   }
 }

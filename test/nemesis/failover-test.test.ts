@@ -93,6 +93,24 @@ it('clients count as served only if every kind of operation has succeeded recent
   expect(monitor.isServed(0, [])).toBe(false);
 });
 
+it('hits each suspected leader, although some partitions spare the node that they aim at', {
+  tags: 'integration',
+}, async () => {
+  const { observer: _observer, tuning: _tuning, status: _status, ...opaque } = raft;
+  const definition = { ...opaque, kind: 'replicated' } as const;
+  const request = {
+    backend: 'sim',
+    system: { module: '<other>', definition },
+    systemOptions: { heartbeat: '20ms', 'election-timeout': '80ms..160ms' },
+    nemeses: ['partition'],
+    nodeCount: 3,
+    rate: 30,
+    timeLimitMs: 12_000,
+  } as const;
+  const { results } = await simulateRun(specOf(request, 1), { system: definition });
+  expect(results.faults.slice(0, 3).map(({ hit }) => hit)).toEqual([['n1'], ['n2'], ['n3']]);
+});
+
 /** Returns the dense faults of a Raft that does not state its election timeout. */
 async function denseFaults(electionMs: number, hasStatus: boolean, options = '') {
   const { observer: _observer, tuning: _tuning, status, ...opaque } = raft;
