@@ -66,6 +66,7 @@ async function build() {
   compile('tsconfig.build.json');
   writeEntryPoints();
   await bundlePages();
+  await bundleProbe();
   compile('examples/tsconfig.build.json');
   removeStaleOutput('dist');
 
@@ -152,6 +153,13 @@ async function bundlePages() {
     })),
   );
   cpSync('src/browser/styles', 'dist/browser', { recursive: true });
+}
+
+/** The probe is preloaded into users' programs and images, so it must be one CommonJS file. */
+async function bundleProbe() {
+  const rolldown = await import('rolldown');
+  const output = { file: 'dist/probe/preload.cjs', format: 'cjs' };
+  await rolldown.build({ input: 'src/probe/preload.ts', platform: 'node', output });
 }
 
 /**

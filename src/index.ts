@@ -32,6 +32,7 @@ export type {
   Dependency,
   FinalCheck,
   PrepareRequest,
+  RaftLibraryOptions,
   Readiness,
   ScenarioDefinition,
   SystemClients,

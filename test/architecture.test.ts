@@ -16,6 +16,7 @@ const layers = [
   'system',
   'simulator',
   'raft-rules',
+  'probe',
   'node',
   'model',
   'cluster',
@@ -116,7 +117,7 @@ describe('layers', () => {
     const imports = files
       .filter((file) => harness.test(file) && !ofLibrary.test(file))
       .flatMap((file) => importedFiles(file).map((imported) => [file, imported]));
-    expect(imports.filter(([, imported = '']) => /^(node|raft|raft-rules)\//.test(imported))).toEqual([
+    expect(imports.filter(([, imported = '']) => /^(node|probe|raft|raft-rules)\//.test(imported))).toEqual([
       ['controller/spec/definitions.ts', 'node/raft.ts'],
       ['controller/spec/definitions.ts', 'raft-rules/raft-traces.ts'],
     ]);
@@ -128,8 +129,10 @@ describe('layers', () => {
   });
 
   it('limits what the container of the built-in node imports', () => {
-    const program = files.filter((file) => file.startsWith('node/program/'));
-    const others = program.flatMap((file) => importedFiles(file)).filter((file) => !/^(base|raft|node)\//.test(file));
+    const program = files.filter((file) => /^(node\/program|probe)\//.test(file) && file !== 'probe/preload.ts');
+    const others = program
+      .flatMap((file) => importedFiles(file))
+      .filter((file) => !/^(base|raft|probe|node)\//.test(file));
     // The tracer takes only types from there.
     expect(others).toEqual(['raft-rules/trace.ts']);
   });

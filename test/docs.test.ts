@@ -40,7 +40,7 @@ const without =
 const wholeScope = { ...defaultScope, reads: 1, retries: 1, snapshots: 1, changes: [[]], transfers: 1 };
 const properties = (expectation: string) =>
   namesOf(raftProperties(wholeScope).filter((property) => property.expectation === expectation));
-const statusFields = fieldsOf('node/program/client-api.ts', 'StatusResponse');
+const statusFields = fieldsOf('probe/routes.ts', 'StatusResponse');
 const [, effects = ''] = sourceOf('raft/protocol/events.ts').split('export type Effect =');
 const traceFields = captured(sourceOf('raft-rules/trace.ts'), /readonly (\w+)\??:/g);
 const historyFields = matchSources('history', /const \{ ([\w, ]*) \} = fields;/g).flatMap((fields) =>

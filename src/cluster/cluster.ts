@@ -25,6 +25,7 @@ import { dependenciesOf, survives } from '../system/dependencies.ts';
 import { existingNodesOf } from '../system/image.ts';
 import type { WriteDelay } from '../system/machine-hooks.ts';
 import type { FlippedBit } from '../system/observer.ts';
+import type { Route } from '../system/tested-node.ts';
 import type { Breakpoints } from './breakpoints.ts';
 import type { Inspector } from './inspector.ts';
 import type { Maintenance } from './maintenance.ts';
@@ -377,7 +378,7 @@ export interface Cluster {
    * Sends one client request to a node. Uses a callback instead of a promise because this is a hot
    * path.
    */
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, isObserver?: boolean): void;
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, route?: Route): void;
 
   readonly partitions: PartitionFaults;
   readonly stubs: StubFaults;

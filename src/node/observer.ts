@@ -1,7 +1,5 @@
 import { nowMs } from '../base/ports/clock.ts';
-import { ClusterView } from '../raft-rules/explanation/cluster-view.ts';
-import { RaftExplainer } from '../raft-rules/explanation/raft-explainer.ts';
-import { foreignTraceObserver } from '../raft-rules/raft-traces.ts';
+import { completeTraceObserver } from '../raft-rules/raft-traces.ts';
 import type { HookedObserver } from '../system/observer.ts';
 import { isKnownToPeers } from './identities.ts';
 import { AvailabilityMonitor } from './monitors/availability-monitor.ts';
@@ -46,13 +44,6 @@ export function raftObserver(): HookedObserver {
     rareStates: allRareStates,
     corruption: logCorruption,
     isKnownToPeers,
-    traces: {
-      ...foreignTraceObserver,
-      // These traces have every event, so an explanation may also conclude from what is missing.
-      explain: (focus, nodes, isExact, emit, options) => {
-        const [minElectionTimeoutMs] = raftSettings(options).timing.electionTimeoutMs;
-        return new RaftExplainer(new ClusterView(nodes, { isExact }), minElectionTimeoutMs, focus, emit);
-      },
-    },
+    traces: completeTraceObserver((options) => raftSettings(options).timing.electionTimeoutMs[0]),
   };
 }

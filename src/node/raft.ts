@@ -1,20 +1,18 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { formatAddress } from '../base/ports/network.ts';
 import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
-import type { ClusterInfo } from '../system/cluster-info.ts';
+import type { ClusterInfo, NodeDescriptor } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { ImageSource } from '../system/image.ts';
 import { assertHooked } from '../system/machine-hooks.ts';
-import type { NodeStatus } from '../system/node-status.ts';
-import type { TestedNode } from '../system/tested-node.ts';
-import { raftActions } from './actions.ts';
-import { raftClients } from './clients.ts';
+import { probedActions, probedStatus } from '../system/raft-library.ts';
+import { post, raftClients } from './clients.ts';
 import { raftObserver } from './observer.ts';
 import { raftOptions, raftSettings } from './options.ts';
-import type { StatusResponse as ApiStatus } from './program/client-api.ts';
 import { startNode } from './program/node.ts';
 import type { NodeObserver } from './program/node-observer.ts';
-import { clientPort, type NodeSettings } from './program/settings.ts';
+import { clientPort, type NodeSettings, peerPort } from './program/settings.ts';
 import { raftFaults, raftScenarios } from './scenarios.ts';
 import { simulatedDirectory } from './simulated-log.ts';
 import { raftTuning } from './tuning.ts';
@@ -41,6 +39,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
       'package.json': join(packageFolder, 'node-image', 'node-package.json'),
       'dist/base': join(program, 'base'),
       'dist/raft': join(program, 'raft'),
+      'dist/probe': join(program, 'probe'),
       'dist/node/program': join(program, 'node', 'program'),
       'node_modules/pure-rand': pureRandFolder,
     },
@@ -64,9 +63,9 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     scenarios: raftScenarios,
     port: clientPort,
     ready: { node: (node) => node.get('/status') },
-    status: raftStatus,
+    status: probedStatus,
+    actions: probedActions(post, () => peerAddressOf),
     // The built-in node upgrades to the same image, so an upgrade is just a rolling restart.
-    actions: raftActions,
     upgradeTo: image,
     clients: raftClients,
   };
@@ -74,7 +73,6 @@ export function raftSystem(program = builtFolder): SystemDefinition {
 
 export const raft = raftSystem();
 
-async function raftStatus(node: TestedNode): Promise<NodeStatus> {
-  const status = await node.get<ApiStatus>('/status');
-  return { ...status, isLeader: status.role === 'leader' };
+function peerAddressOf({ host }: NodeDescriptor): string {
+  return formatAddress({ host, port: peerPort });
 }

@@ -2,6 +2,7 @@
 // events, so explanations draw no conclusions from what is missing.
 
 import type { TraceObserver } from '../system/observer.ts';
+import type { SystemOptions } from '../system/tuning.ts';
 import { ClusterView } from './explanation/cluster-view.ts';
 import { RaftExplainer } from './explanation/raft-explainer.ts';
 import { TraceMonitor } from './monitors/trace-monitor.ts';
@@ -43,3 +44,17 @@ export const foreignTraceObserver: TraceObserver = {
   summarize: (node) => new TraceCollector(node),
   explain,
 };
+
+/**
+ * Reads the traces of our library. They have every event, so an explanation may also conclude from
+ * what is missing. `minElectionTimeoutMs` returns 0 if the timeout is unknown.
+ */
+export function completeTraceObserver(
+  minElectionTimeoutMs: (options: SystemOptions) => number = () => 0,
+): TraceObserver {
+  return {
+    ...foreignTraceObserver,
+    explain: (focus, nodes, isExact, emit, options) =>
+      new RaftExplainer(new ClusterView(nodes, { isExact }), minElectionTimeoutMs(options), focus, emit),
+  };
+}

@@ -30,6 +30,7 @@ import {
   resolveStamp,
 } from './config-validation.ts';
 import type { DeliveredMessage } from './deliveries.ts';
+import { publishCreation } from './diagnostics.ts';
 import { type Leadership, LeaderTaskRunner } from './driver/leadership.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
 import { RequestLimiter } from './driver/request-limiter.ts';
@@ -68,8 +69,14 @@ export class Raft<Result = unknown> {
 
   /** Throws `bad-config` if the configuration is invalid. `ports` lets tests replace the I/O. */
   constructor(config: RaftConfig<Result>, ports: RaftPorts | null = null) {
-    this.#settings = resolveConfig(config);
-    const environment = createEnvironment(ports, this.#settings);
+    const configured = resolveConfig(config);
+    const { settings, environment } = publishCreation({
+      raft: this,
+      stateMachine: config.stateMachine,
+      settings: configured,
+      environment: createEnvironment(ports, configured),
+    });
+    this.#settings = settings;
     this.#resolvePath = environment.resolvePath;
     this.#clock = environment.ports.clock;
     this.#onRequest = ports?.onRequest;

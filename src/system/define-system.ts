@@ -67,6 +67,9 @@ function* systemConflicts(definition: unknown): Iterable<string> {
     yield `upgradeTo: ${existingNodes} cannot be upgraded`;
   }
   yield* replacementConflicts(definition, existingNodes);
+  if (definition['raftLibrary'] !== undefined) {
+    yield* libraryConflicts(definition, existingNodes);
+  }
 
   if (isRecord(dependencies)) {
     for (const [name, dependency] of Object.entries(dependencies)) {
@@ -89,6 +92,21 @@ function* replacementConflicts({ actions, observer }: Fields, existingNodes: str
   }
   if (removeMember !== undefined && observer !== undefined) {
     yield 'actions.removeMember: the rules of an observer would blame a wiped node for what it has lost';
+  }
+}
+
+function* libraryConflicts({ simulate, observer, actions }: Fields, existingNodes: string | null): Iterable<string> {
+  if (simulate !== undefined) {
+    yield 'raftLibrary: the probe can be preloaded into a program or an image, but not into simulate';
+  }
+  if (existingNodes !== null) {
+    yield `raftLibrary: the probe cannot be preloaded, because ${existingNodes} are already running`;
+  }
+  if (observer !== undefined) {
+    yield 'observer cannot be combined with raftLibrary, which writes and reads the traces';
+  }
+  if (recordOf(actions)['removeMember'] !== undefined) {
+    yield 'actions.removeMember: the rules of raftLibrary would blame a wiped node for what it has lost';
   }
 }
 

@@ -18,7 +18,13 @@ import {
   stringsByName,
 } from '../base/schemas.ts';
 import { recordOf } from '../base/value-checks.ts';
-import type { Readiness, ScenarioDefinition, SystemDefinition, SystemOption } from './definition.ts';
+import type {
+  RaftLibraryOptions,
+  Readiness,
+  ScenarioDefinition,
+  SystemDefinition,
+  SystemOption,
+} from './definition.ts';
 import type { HookedDependency } from './dependencies.ts';
 import { systemKinds } from './kind.ts';
 import type { HookedObserver } from './observer.ts';
@@ -91,6 +97,11 @@ const nodeReadinessFields = { node: v.optional(aFunction), nodeTimeoutMs: v.opti
 const readiness = objectOf<Readiness>(
   { ...nodeReadinessFields, cluster: v.optional(aFunction), clusterTimeoutMs: v.optional(duration) },
   { expected: '{ node, nodeTimeoutMs, cluster, clusterTimeoutMs }' },
+);
+
+const raftLibraryOptions = objectOf<RaftLibraryOptions>(
+  { digest: v.optional(v.union([v.literal(false), aFunction], 'false or a function')) },
+  { expected: 'true or { digest }' },
 );
 
 const dependency = objectOf<HookedDependency>({
@@ -181,6 +192,7 @@ export const systemSchema = objectOf<SystemDefinition>({
   minNodes: v.optional(positiveInteger),
   dependencies: v.optional(dependencies),
   restart: v.optional(v.literal('on-failure', "'on-failure'")),
+  raftLibrary: v.optional(v.lazy((value) => (value === true ? v.any() : raftLibraryOptions))),
   ready: v.optional(readiness),
   status: v.optional(aFunction),
   version: v.optional(aFunction),

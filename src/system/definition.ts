@@ -141,6 +141,14 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly optionalCommands?: readonly string[];
 
+  /**
+   * Declares that each node is a Node.js program with one `Raft` of this package's library. The
+   * harness then preloads a probe, which provides `status`, traces, and the actions
+   * `transferLeadership` and `changeMembers`. It also makes the library take snapshots early, and
+   * compares the replicas' states. The system's own `status` and `actions` are merged over these.
+   */
+  readonly raftLibrary?: true | RaftLibraryOptions;
+
   readonly ready?: Readiness<Options>;
   /**
    * Returns a node's status, or rejects if the node does not respond. If this function is provided,
@@ -277,6 +285,15 @@ export interface Dependency
    * dependency's. It may be called for every start, so it should cache its result.
    */
   readonly prepare?: (request: PrepareRequest) => Promise<Pick<Dependency, 'files' | 'simulate'>>;
+}
+
+export interface RaftLibraryOptions {
+  /**
+   * By default, the snapshots of replicas at the same position must have the same bytes. If equal
+   * states may differ in their bytes, give a function that returns a canonical form, of any length.
+   * `false` turns the comparison off.
+   */
+  readonly digest?: false | ((snapshot: Uint8Array) => string | Uint8Array);
 }
 
 export interface PrepareRequest {

@@ -4,8 +4,12 @@ export const systemKinds = ['replicated', 'service'] as const;
 export type SystemKind = (typeof systemKinds)[number];
 
 /** A service gets more checks, so it is the default for a system that reports no leader. */
-export function kindOf({ kind, status }: Pick<SystemDefinition, 'kind' | 'status'>): SystemKind {
-  return kind ?? (status === undefined ? 'service' : 'replicated');
+export function kindOf({
+  kind,
+  status,
+  raftLibrary,
+}: Pick<SystemDefinition, 'kind' | 'status' | 'raftLibrary'>): SystemKind {
+  return kind ?? ((status ?? raftLibrary) === undefined ? 'service' : 'replicated');
 }
 
 /** Either kind lacks some tests of the other, so a default is marked as one. */

@@ -40,6 +40,8 @@ export interface HookedMachine extends SimulatedMachine {
    */
   readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
   readonly trace: HookedTraceWriter | null;
+  /** The probe of `raftLibrary` writes its trace here, safe from clock and disk faults. */
+  readonly probeTrace?: TraceWriter;
   /**
    * The object through which the node's program reports to the system's observer. It is the value
    * that `ClusterMonitor.onNodeStart` returned for this node, or null if no observer is watching

@@ -23,6 +23,8 @@ export interface SystemObserver {
   readonly traceFile?: {
     readonly clock: 'wall' | 'monotonic';
     readonly when?: ((options: SystemOptions) => boolean) | undefined;
+    /** `raftLibrary` sets this, because its traces have every event. */
+    readonly isComplete?: true;
   };
 }
 

@@ -15,7 +15,7 @@ export class TestedNode {
   readonly #access: NodeAccess;
   readonly #timeoutMs: number;
   readonly #requests: LoggedRequest[] | undefined;
-  readonly #isObserver: boolean;
+  #route: Route;
 
   /**
    * `timeoutMs` is the time limit for HTTP responses. Callers whose results are checked pass
@@ -27,7 +27,7 @@ export class TestedNode {
     this.#access = access;
     this.#timeoutMs = timeoutMs;
     this.#requests = requests;
-    this.#isObserver = isObserver;
+    this.#route = { isObserver };
   }
 
   /**
@@ -62,9 +62,16 @@ export class TestedNode {
   dependency(name: string): TestedNode {
     const { nodes = [] } = this.#access;
     if (nodes.includes(name)) {
-      return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests, this.#isObserver);
+      return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests, this.#route.isObserver);
     }
     throw new Error(`there is no dependency ${name}; choose among ${nodes.join(', ')}`);
+  }
+
+  /** Returns a handle whose HTTP requests go to another port of this node. */
+  atPort(port: number): Pick<TestedNode, 'get' | 'post' | 'put' | 'patch' | 'delete' | 'request'> {
+    const other = new TestedNode(this.name, this.#access, this.#timeoutMs, this.#requests);
+    other.#route = { ...this.#route, port };
+    return other;
   }
 
   /** Sends an HTTP GET request. Resolves and rejects like `post`. */
@@ -154,7 +161,7 @@ export class TestedNode {
     const logged: LoggedRequest = { method: request.method, path: request.path, outcome: 'unknown' };
     this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
-      this.#access.call(this.name, request, this.#timeoutMs, resolve, this.#isObserver),
+      this.#access.call(this.name, request, this.#timeoutMs, resolve, this.#route),
     );
 
     if (!outcome.ok) {
@@ -259,6 +266,14 @@ export interface LoggedRequest {
   status?: number;
 }
 
+/** Says where a request comes from, and where it goes. */
+export interface Route {
+  /** Whether the harness only observes the node, and does not act as a client. */
+  readonly isObserver?: boolean;
+  /** Defaults to the node's client port. */
+  readonly port?: number;
+}
+
 /** The cluster functions that a `TestedNode` uses. */
 interface NodeAccess {
   readonly nodes?: readonly string[];
@@ -267,7 +282,7 @@ interface NodeAccess {
   clientAddress(node: string): Address;
   /** Resolves to the address at which clients can reach another port on the node. */
   reachableAddress(node: string, port: number): Promise<Address>;
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, isObserver?: boolean): void;
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, route?: Route): void;
   exec?(node: string, command: readonly string[], timeoutMs: number): Promise<CommandResult>;
 }
 

@@ -3,6 +3,7 @@ import { expect } from 'vitest';
 import type { ClusterChanges } from '../../src/system/actions.ts';
 import type { Readiness, SystemDefinition } from '../../src/system/definition.ts';
 import type { HookedDependency } from '../../src/system/dependencies.ts';
+import { writeLibraryProgram } from '../probe/library-program.ts';
 import { compileAddOn } from '../support/add-on.ts';
 import {
   type Case,
@@ -215,6 +216,12 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       await expectUsageError(probe('simulate: async () => {}'), 'simulate cannot be combined with program');
     },
     docker: ({ probe }) => expectUsageError(probe(simulated), 'cannot run in Docker'),
+  },
+  raftLibrary: async ({ probe, directory }) => {
+    const program = JSON.stringify(await writeLibraryProgram(join(directory, 'library')));
+    const fields = `program: ${program}, nodes: 3, raftLibrary: true`;
+    const { json } = await expectVerdict(probe(fields), true);
+    expect([json.checkers['replicas']?.valid, json.checkers['protocol']?.valid]).toEqual([true, true]);
   },
   observer: async ({ probe, raft }) => {
     // The built-in node is described like any other system. Its observer checks Raft's invariants.

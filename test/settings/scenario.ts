@@ -87,7 +87,7 @@ function copyProbe(directory: string): string {
   return JSON.stringify(join(directory, 'app/probe.js'));
 }
 
-function createRunner(backend: Backend, directory: string): Runner {
+export function createRunner(backend: Backend, directory: string): Runner {
   const program = backend === 'docker' ? copyProbe(directory) : probeProgram;
   const outcomes = new Map<string, Promise<Outcome>>();
   const memoized = (args: string, fields: string | null): Promise<Outcome> => {

@@ -24,18 +24,9 @@ export default defineSystem({
     REDIS_KV_DATA: '/data',
     // Shorter than the harness's own time limit, so that clients receive the node's reply.
     REDIS_KV_COMMAND_TIMEOUT: '4000',
-    REDIS_KV_SNAPSHOT_EVERY: '1000',
   }),
   port: 6379,
-  status: async (node) => {
-    const redis = await connect(node);
-    try {
-      const info = await redis.info('raft');
-      return { isLeader: /^raft_role:leader/m.test(info), term: Number(/^raft_term:(\d+)/m.exec(info)?.[1]) };
-    } finally {
-      redis.disconnect();
-    }
-  },
+  raftLibrary: true,
   clients: { register: registerClient },
 });
 

@@ -13,8 +13,6 @@ const raft = new Raft({
   listen: '0.0.0.0:7000',
   path: '/data/raft',
   requestTimeoutMs: 2000,
-  // Frequent snapshots let a short test reach them.
-  compaction: { snapshotEvery: 50, keptEntries: 5 },
   stateMachine: {
     apply: () => ++count,
     snapshot: () => new TextEncoder().encode(String(count)),
@@ -37,7 +35,6 @@ const routes = {
     return result;
   },
   '/count': () => raft.read(() => count),
-  '/status': () => ({ isLeader: raft.status().role === 'leader', term: raft.status().term }),
 };
 
 createServer(async (request, response) => {

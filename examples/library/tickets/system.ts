@@ -11,10 +11,10 @@ import { defineSystem } from 'raft-chaos';
 export default defineSystem({
   name: 'tickets',
   program: './server.js',
+  raftLibrary: true,
   port: 8000,
   nodes: 3,
-  survives: ['partition', 'kill', 'pause', 'power', 'network'],
-  status: (node) => node.get('/status'),
+  survives: ['partition', 'kill', 'pause', 'power', 'network', 'transfer', 'membership'],
   clients: {
     tickets: (node) => ({
       open: () => node.post<number>('/sessions', {}),

@@ -15,13 +15,17 @@ import { listenAt } from './sockets.ts';
 /**
  * Serves a JSON API over HTTP. The server itself rejects invalid requests: 400 if the body is not
  * JSON, 405 for methods other than GET and POST, and 413 if the body exceeds 1 MiB. An error thrown
- * by the handler is a bug and crashes the process.
+ * by the handler is a bug and crashes the process. With `unref`, neither the server nor its
+ * connections keep the process alive.
  */
-export function httpRequestServer(): RequestServer {
+export function httpRequestServer({ unref = false } = {}): RequestServer {
   return {
     serve: (address, handler, done) => {
       const options = { noDelay: true, keepAliveTimeout: 0 };
       const server = createServer(options, (request, response) => receive(request, response, handler));
+      if (unref) {
+        server.unref().on('connection', (socket) => socket.unref());
+      }
       const toError = (error: Error): ChaosError => asChaosError(error, `serve on ${formatAddress(address)}`);
       listenAt(server, address, toError, () => server.closeAllConnections(), done);
     },

@@ -25,7 +25,7 @@ import { dependenciesOf, programOf, workersOf } from '../../system/dependencies.
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { type CommandResult, Refused, TestedNode } from '../../system/tested-node.ts';
+import { type CommandResult, Refused, type Route, TestedNode } from '../../system/tested-node.ts';
 import { settleAll } from '../agent/promises.ts';
 import { type NodeLinkFaults, noLinkFaults } from '../agent/protocol.ts';
 import {
@@ -193,7 +193,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     return this.requireAddresses().reachableAddress(node, port);
   }
 
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, { port }: Route = {}): void {
     assert(this.nodes.includes(node), () => `${node} must be a node of this cluster`);
     // If the node is dead, fail with `connection-refused` without connecting, so the client knows
     // that its request was not delivered. A forwarded port would accept the connection and then
@@ -202,10 +202,14 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     // A powered-off node is the exception. It stays silent instead of refusing connections, so send
     // the request and let it time out.
     const isReachable = pod?.lifecycle.alive === true || pod?.process.isPowerOff === true;
-    if (isReachable && this.#clientAddresses !== null) {
-      runOutsideDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
+    const send = (address: Address) => runOutsideDrivers(() => this.#client.call(address, request, timeoutMs, done));
+    const refuse = (reason: string) => done(failure(new ChaosError('connection-refused', reason)));
+    if (!isReachable || this.#clientAddresses === null) {
+      setImmediate(refuse, `${node} is not running`);
+    } else if (port === undefined) {
+      send(this.clientAddress(node));
     } else {
-      setImmediate(done, failure(new ChaosError('connection-refused', `${node} is not running`)));
+      this.reachableAddress(node, port).then(send, (error: Error) => refuse(error.message));
     }
   }
 

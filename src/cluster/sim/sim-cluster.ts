@@ -23,7 +23,7 @@ import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { TestedNode } from '../../system/tested-node.ts';
+import { type Route, TestedNode } from '../../system/tested-node.ts';
 import {
   type AddressFaults,
   type ClockFaults,
@@ -220,9 +220,16 @@ export class SimCluster implements Cluster {
     return { host: this.#hostOf(node), port };
   }
 
-  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, isObserver?: boolean): void {
+  call(
+    node: string,
+    request: ApiRequest,
+    timeoutMs: number,
+    done: Callback<ApiResponse>,
+    { port, isObserver }: Route = {},
+  ): void {
     if (this.#clients.isRunning) {
-      this.#clients.call(this.clientAddress(node), request, timeoutMs, done, isObserver);
+      const address = port === undefined ? this.clientAddress(node) : { host: this.#hostOf(node), port };
+      this.#clients.call(address, request, timeoutMs, done, isObserver);
     } else {
       this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
     }

@@ -253,6 +253,11 @@ export class SimNode {
         this.trace += lines;
       }
     };
+    const appendIfAlive = (lines: string): void => {
+      if (this.startCount === incarnation && this.state !== 'dead') {
+        this.trace += lines;
+      }
+    };
     const onRunEnd = (listener: () => void): void => {
       this.endTrace = listener;
     };
@@ -286,6 +291,7 @@ export class SimNode {
         traceTime === null
           ? null
           : { nowNs: traceTime, append, log: this.#log.bind(this), exit: exitIfCurrent, onRunEnd },
+      probeTrace: { nowNs: () => this.#program.clock.nowNs(), append: appendIfAlive },
       nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
       exit: (error) => exitIfCurrent(error),
       onTerminate: (handler) => {

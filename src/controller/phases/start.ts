@@ -17,7 +17,7 @@ import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
 import { requireWorkingClients } from './recovery.ts';
-import { electionTimesOut, measureClockOffsets, noLeaderError } from './startup-checks.ts';
+import { electionTimesOut, measureClockOffsets, noLeaderError, requireProbes } from './startup-checks.ts';
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
 export function requireInjectable({
   options,
@@ -59,6 +59,9 @@ export async function startCluster(run: Run): Promise<boolean> {
   }
   machine.start();
 
+  if (cluster.system.raftLibrary !== undefined) {
+    await requireProbes(run);
+  }
   if (cluster.system.status !== undefined) {
     const isLeaderless = await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt);
     // If a node has already crashed or violated a rule, continue, so that the verdict reports it.

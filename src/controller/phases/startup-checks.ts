@@ -5,8 +5,11 @@ import type { Interrupt } from '../../base/interrupt.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { findLeader, nodeStatus, requestStatus } from '../../cluster/status.ts';
+import { fetchSetup, requireProbeable } from '../../system/raft-library.ts';
+import { TestedNode } from '../../system/tested-node.ts';
 import type { LoadMonitor } from '../monitors/load-monitor.ts';
 import type { ClockOffsets } from '../run-context.ts';
+import type { Run } from '../run-state.ts';
 
 /**
  * The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and
@@ -14,6 +17,24 @@ import type { ClockOffsets } from '../run-context.ts';
  */
 const statusTimeoutMs = 5000;
 const leaderPollMs = 50;
+
+/** Waits for the probe of `raftLibrary` on each node. Throws a UsageError if it cannot work. */
+export async function requireProbes(run: Run): Promise<void> {
+  const { cluster, machine, options, interrupt } = run;
+  const timeout = machine.deadline(options.recoveryTimeoutMs);
+  // A node that has crashed cannot respond, and the verdict reports that.
+  const isExcused = () => interrupt.requested || run.hasEarlyEvents;
+  const deadline = { isExpired: () => isExcused() || timeout.isExpired() };
+
+  const nodes = servingNodes(cluster);
+  for (const node of nodes) {
+    const tested = new TestedNode(node, cluster, statusTimeoutMs);
+    const setup = await pollUntil(cluster.clock, leaderPollMs, deadline, () => fetchSetup(tested).catch(() => null));
+    if (setup !== null || !isExcused()) {
+      requireProbeable(cluster.system, node, nodes, setup);
+    }
+  }
+}
 
 /**
  * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to

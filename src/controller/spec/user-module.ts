@@ -16,6 +16,7 @@ import { defineSystem, requireImage } from '../../system/define-system.ts';
 import type { Dependency, SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import { recordEnvironment } from '../../system/module-environment.ts';
+import { withRaftLibrary } from '../../system/raft-library.ts';
 import { defineWorkload } from '../../workload/define-workload.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
 import { getWorkload, workloads } from '../../workload/workloads.ts';
@@ -93,7 +94,7 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
  * current directory.
  */
 export async function prepareSystem(input: SystemDefinition, name: string, file: string | null): Promise<LoadedSystem> {
-  const definition = defineSystem(input);
+  const definition = withRaftLibrary(defineSystem(input));
   const folder = file === null ? process.cwd() : dirname(file);
   const resolved = { ...definition, ...resolveFiles(definition, folder, name) };
 

@@ -4,20 +4,11 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
+import { errorResponse, okResponse, rejection } from '../../probe/responses.ts';
+import { probeRoutes } from '../../probe/routes.ts';
 import { RaftError } from '../../raft/errors.ts';
-import type { RaftStatus } from '../../raft/status.ts';
-import {
-  type ApiContext,
-  errorResponse,
-  okResponse,
-  type ProcedureExecutor,
-  queryOf,
-  type Route,
-  readState,
-  rejection,
-} from './api-context.ts';
+import { type ApiContext, type ProcedureExecutor, queryOf, type Route, readState } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation } from './commands.ts';
-import { changeMembers } from './members.ts';
 import type { NodeObserver } from './node-observer.ts';
 import { decodeSnapshot } from './node-state.ts';
 import { procedures } from './procedures.ts';
@@ -82,59 +73,6 @@ function fieldsOf(body: unknown): Readonly<Record<string, unknown>> {
 function badRequest(message: string): ApiResponse {
   return rejection(400, 'bad-request', message);
 }
-
-export interface StatusResponse
-  extends Pick<RaftStatus, 'boot' | 'role' | 'term' | 'leader' | 'lastIndex' | 'commitIndex' | 'snapshotIndex'> {
-  readonly node: string;
-  /**
-   * On a leader, the index of the last entry acknowledged by each of the other members. Null on
-   * other nodes.
-   */
-  readonly matchIndexes: Readonly<Record<string, number>> | null;
-  /** The members in the node's latest configuration, which may not be committed yet. */
-  readonly members: RaftStatus['members'];
-  readonly membersCommitted: boolean;
-  /** The position of the last message that this node has applied. */
-  readonly position: number;
-  /**
-   * The node's monotonic clock, in nanoseconds. Timestamps in the node's trace use the same clock.
-   */
-  readonly nowNs: number;
-  /** The node's wall clock, in milliseconds since the Unix epoch. */
-  readonly wallMs: number;
-}
-
-const status: Route = async ({ raft, state, clock }) => {
-  const { self, followers, ...current } = raft.status();
-  // A careless caller modifies what it has been given.
-  const members = (current.members as StatusResponse['members'][number][]).splice(0);
-  return okResponse({
-    node: self,
-    boot: current.boot,
-    role: current.role,
-    term: current.term,
-    leader: current.leader,
-    lastIndex: current.lastIndex,
-    commitIndex: current.commitIndex,
-    matchIndexes: followers && Object.fromEntries(followers.map(({ id, match }) => [id, match])),
-    snapshotIndex: current.snapshotIndex,
-    members,
-    membersCommitted: current.membersAreCommitted,
-    position: state.position,
-    nowNs: clock.nowNs(),
-    wallMs: clock.wallMs(),
-  } satisfies StatusResponse);
-};
-
-/** `POST /transfer` responds once this node is following the new leader. */
-const transfer: Route = async ({ raft, adminTimeoutMs }, { body }) => {
-  const { to } = fieldsOf(body);
-  if (typeof to !== 'string') {
-    return badRequest('expected {"to":"n2"}');
-  }
-  await raft.transferLeadership(to, adminTimeoutMs);
-  return okResponse({ to });
-};
 
 const maxMessagesPerRead = 10_000;
 
@@ -326,7 +264,5 @@ export const routes: Readonly<Record<string, Route>> = {
   'GET /read': read,
   'POST /txn': transact,
   'POST /call': call,
-  'POST /members': changeMembers,
-  'POST /transfer': transfer,
-  'GET /status': status,
+  ...probeRoutes,
 };

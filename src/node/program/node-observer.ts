@@ -1,4 +1,5 @@
 import type { Network } from '../../base/ports/network.ts';
+import type { MembershipListener } from '../../probe/context.ts';
 import type { AnyStateMachine, LeaderChange } from '../../raft/config.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
@@ -7,7 +8,6 @@ import type { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
-import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
@@ -37,8 +37,7 @@ export interface ProtocolObserver extends DriverTrace {
   readonly application: ApplicationObserver;
   readonly leadership: LeadershipObserver;
   onNotice(code: NoticeCode): void;
-  /** Returns a callback for the call's outcome, which is named as in a history. */
-  readonly onMembershipCall: (call: MembershipCall) => (outcome: 'ok' | 'fail' | 'info') => void;
+  readonly onMembershipCall: MembershipListener;
   /** The node writes these frames, or fragments of frames, to a peer. */
   onWrite(parts: readonly Uint8Array[]): void;
   readonly onRequest: NonNullable<RaftPorts['onRequest']>;
@@ -51,15 +50,6 @@ export interface ProtocolObserver extends DriverTrace {
    * its own database.
    */
   onPersisted(position: number): void;
-}
-
-/** A call of the library that changes the membership. */
-export interface MembershipCall {
-  /** The members that the caller has seen, and those that it wants. */
-  readonly seen: Configuration;
-  readonly target: Configuration;
-  /** The only member that the call is about, or null if it replaces the whole set. */
-  readonly member: NodeId | null;
 }
 
 /** Wraps `network` so that `observer` sees the writes to outbound connections. */

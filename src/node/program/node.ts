@@ -9,8 +9,9 @@ import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
 import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
+import { addTracer, onCreation } from '../../probe/creation.ts';
+import type { TraceSink } from '../../probe/tracer.ts';
 import type { LeaderChange, RaftConfig, StateMachine } from '../../raft/config.ts';
-import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Step } from '../../raft/protocol/events.ts';
@@ -24,7 +25,6 @@ import { type NodeObserver, observeNetwork, observeStateMachine } from './node-o
 import { NodeState } from './node-state.ts';
 import { clientPort, type NodeSettings, nodeTimeouts, peerPort, slowNode } from './settings.ts';
 import type { StateAccess } from './state-access.ts';
-import { Tracer, type TraceSink } from './tracer.ts';
 import { planAtomically } from './transaction-plan.ts';
 
 /**
@@ -87,7 +87,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
       observer?.onNotice(code);
     },
   };
-  const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports, bug));
+  const raft = withTracer(ports.trace, () => new Raft<ChangeResult>(config, raftPorts(settings, ports, bug)));
   await raft.start();
   observer?.onStarted(raft);
 
@@ -120,6 +120,17 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
     onStopped?.();
     await application.stopped();
   };
+}
+
+/** Simulated nodes share a thread, so the subscription lasts only while this one is created. */
+function withTracer(sink: TraceSink | null, create: () => Raft<ChangeResult>): Raft<ChangeResult> {
+  const formatPayload = (payload: Uint8Array) => formatCommand(payload, maxTracedCommandChars);
+  const unsubscribe = sink && onCreation((creation) => addTracer(creation, sink, formatPayload));
+  try {
+    return create();
+  } finally {
+    unsubscribe?.();
+  }
 }
 
 /**
@@ -209,9 +220,8 @@ function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
 }
 
 function raftPorts(settings: NodeSettings, ports: NodeDeps, bug: PlantedBug | null): RaftPorts {
-  const { clock, disk, network, random, trace, observer } = ports;
+  const { clock, disk, network, random, observer } = ports;
   const { maxSessions: _, ...limits } = settings.limits;
-  const isObserved = trace !== null || observer !== null;
   return {
     clock,
     disk,
@@ -219,7 +229,7 @@ function raftPorts(settings: NodeSettings, ports: NodeDeps, bug: PlantedBug | nu
     random,
     limits,
     step: plantedStep(bug, clock),
-    trace: isObserved ? (boot) => createDriverTrace(settings, ports, boot) : undefined,
+    trace: observer === null ? undefined : () => observer,
     onRequest: observer?.onRequest,
   };
 }
@@ -230,33 +240,4 @@ function plantedStep(bug: PlantedBug | null, clock: Clock): Step | undefined {
     return bug.plant(step);
   }
   return bug?.target === 'clocks' ? bug.plant(step, clock) : undefined;
-}
-
-/** Reports each step and message to the observer and to the trace. */
-function createDriverTrace(
-  { node, members, timing }: NodeSettings,
-  { clock, trace, observer }: NodeDeps,
-  boot: number,
-): DriverTrace {
-  const tracer =
-    trace === null ? null : new Tracer(trace, node, boot, (payload) => formatCommand(payload, maxTracedCommandChars));
-  tracer?.started(
-    members.map(({ name }) => name),
-    clock.wallMs(),
-    timing?.leaseClockDrift !== undefined,
-  );
-  return {
-    onStep: (before, after, events, effects) => {
-      observer?.onStep(before, after, events, effects);
-      tracer?.onStep(before, after);
-    },
-    onDurable: (write) => {
-      observer?.onDurable?.(write);
-      tracer?.onDurable(write);
-    },
-    onMessage: (event, from, to, message, id) => {
-      observer?.onMessage(event, from, to, message, id);
-      tracer?.onMessage(event, from, to, message, id);
-    },
-  };
 }

@@ -61,6 +61,9 @@ const realSetImmediate = globalThis.setImmediate;
 export interface ProgramMachine
   extends Pick<HookedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
     Partial<Pick<HookedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
+  /** Takes the origins of output and crashes if `trace` is null, because traffic is not traced. */
+  readonly outputTrace?: HookedMachine['trace'];
+
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
@@ -124,6 +127,8 @@ export class SimProcess {
    * deterministic.
    */
   #lastTask: Promise<unknown> = Promise.resolve();
+  readonly #outputTrace: HookedMachine['trace'];
+  readonly #outputSites: CallSites | null;
   readonly #exitsWhenIdle: boolean;
   /**
    * Everything that keeps the process alive, such as timers, open sockets and thread pool tasks.
@@ -149,6 +154,8 @@ export class SimProcess {
     this.cwd = project;
     this.#project = project;
     this.callSites = machine.trace ? new CallSites(project, () => this.waits?.client) : null;
+    this.#outputTrace = machine.trace ?? machine.outputTrace ?? null;
+    this.#outputSites = this.callSites ?? (this.#outputTrace && new CallSites(project));
     this.waits =
       machine.trace && this.callSites && exitsWhenIdle ? new Waits(this, this.callSites, machine.trace) : null;
     this.refusals = new Refusals(this, project, { isRestart: start > 1 });
@@ -338,7 +345,7 @@ export class SimProcess {
    * Appends text to the node's output, which is line-buffered. Stack frames in it are translated to
    * the user's source.
    */
-  print(text: string, source = this.callSites?.source()): void {
+  print(text: string, source = this.#outputSites?.source()): void {
     if (this.isDead) {
       return;
     }
@@ -346,7 +353,7 @@ export class SimProcess {
     this.servers?.onOutput(text);
     const lines = (this.#partialLine + text).split('\n');
     this.#partialLine = lines.pop() ?? '';
-    const log = this.machine.trace?.log ?? this.machine.log;
+    const log = this.#outputTrace?.log ?? this.machine.log;
     for (const line of lines) {
       log(this.#translateFrame(line), source);
     }
@@ -428,8 +435,8 @@ export class SimProcess {
       this.print('\n');
     }
     this.isDead = true;
-    const exit = this.machine.trace?.exit ?? this.machine.exit;
-    exit(this.refusals.explainExit(reason), this.callSites?.crashOrigin(reason));
+    const exit = this.#outputTrace?.exit ?? this.machine.exit;
+    exit(this.refusals.explainExit(reason), this.#outputSites?.crashOrigin(reason));
     this.onExit(reason);
   }
 
@@ -444,7 +451,7 @@ export class SimProcess {
   #fail(error: unknown, origin: ErrorOrigin): void {
     const reason = error instanceof Error ? error : new Error(String(error));
     const prefix = origin === 'uncaughtException' ? 'Uncaught' : 'Unhandled rejection:';
-    this.print(`${prefix} ${formatError(error)}\n`, this.callSites?.crashOrigin(reason).source);
+    this.print(`${prefix} ${formatError(error)}\n`, this.#outputSites?.crashOrigin(reason).source);
     this.terminate(reason);
   }
 }

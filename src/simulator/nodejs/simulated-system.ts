@@ -14,7 +14,9 @@ import { dependenciesOf, programOf } from '../../system/dependencies.ts';
 import type { HookedMachine } from '../../system/machine-hooks.ts';
 import { assertHooked } from '../../system/machine-hooks.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
+import { simulatedTraceKey } from '../../system/probe-protocol.ts';
 import { prepareProgram, programEnvironment, programFolder } from '../../system/program.ts';
+import { probeFile, withPreload, withRaftLibrary } from '../../system/raft-library.ts';
 import type { SimulatedClients, SimulatedSystem } from '../../system/simulated-clients.ts';
 import type { SimulatedMachine } from '../../system/simulated-machine.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
@@ -104,15 +106,18 @@ async function startProgram(system: ReturnType<typeof programOf>, file: string, 
 
   // A stub is a program that stands in for an outside host, such as a payment API.
   const stub = isOutsideHost(name) ? prepareStub(machine, system.port) : null;
-  const program = new Program(stub?.machine ?? machine, {
+  const program = new Program(stub?.machine ?? programMachineOf(system, machine), {
     file,
     start: incarnation,
-    environment,
+    environment: system.raftLibrary === undefined ? environment : withPreload(environment, probeFile),
     arguments: resolveNodeField(system, 'command', node, cluster) ?? [],
     exitsWhenIdle: true,
     allowed: system,
   });
 
+  if (system.raftLibrary !== undefined) {
+    Object.assign(program.builtin('process') as object, { [simulatedTraceKey]: machine.probeTrace });
+  }
   forwardSigterm(machine, program);
 
   const timeoutMs = system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
@@ -136,6 +141,15 @@ async function startProgram(system: ReturnType<typeof programOf>, file: string, 
   }
 }
 
+/** A system with traces of its own gets none of its traffic, which nothing would read. */
+function programMachineOf({ observer }: SystemDefinition, machine: HookedMachine): HookedMachine {
+  const isObserved = observer?.traceFile?.when?.(machine.cluster.options) ?? true;
+  const hasOwnTraces = isObserved && (observer?.traces ?? observer?.traceFile) !== undefined;
+  return hasOwnTraces
+    ? Object.create(machine, { trace: { value: null }, outputTrace: { value: machine.trace } })
+    : machine;
+}
+
 /** A program that handles `SIGTERM` is responsible for exiting. Any other ends immediately. */
 function forwardSigterm(machine: HookedMachine, program: Program): void {
   machine.onTerminate(() =>
@@ -157,13 +171,7 @@ async function startFunction(
   module: SystemModule | null,
   machine: HookedMachine,
 ): Promise<void> {
-  // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the
-  // trace. The system's trace reader understands only the records that its `simulate` function
-  // writes.
-  const hasOwnTraces = (definition.observer?.traces ?? definition.observer?.traceFile) !== undefined;
-  const programMachine = hasOwnTraces ? Object.create(machine, { trace: { value: null } }) : machine;
-
-  const { program, loadedSystem } = await loadSystemModule(programMachine, definition, module);
+  const { program, loadedSystem } = await loadSystemModule(programMachineOf(definition, machine), definition, module);
   const runInProcess = createProcessRunner(program.process, machine.clock);
   await runInProcess(() => programOf(loadedSystem, machine.node).simulate?.(machine));
 }
@@ -182,7 +190,8 @@ async function loadSystemModule(machine: HookedMachine, definition: SystemDefini
     providedModules,
     allowed: definition,
   });
-  const loadedSystem = module === null ? definition : (defaultExportOf(await program.run()) as SystemDefinition);
+  const loadedSystem =
+    module === null ? definition : withRaftLibrary(defaultExportOf(await program.run()) as SystemDefinition);
   return { program, loadedSystem };
 }
 

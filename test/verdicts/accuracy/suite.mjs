@@ -1,8 +1,11 @@
 import { join, parse } from 'node:path';
+import { mistakes as libraryMistakes } from '../../../scripts/mutants/subjects/library-app.mjs';
 import { plant as plantTextbook } from '../../../scripts/mutants/subjects/textbook.mjs';
 import { root } from '../case.mjs';
 import * as npmBugs from '../npm-bugs/suite.mjs';
 import { handlers } from './systems/races-workload.mjs';
+
+const libraryApp = 'scripts/mutants/subjects/library-app/system.mjs';
 
 const shop = {
   system: 'examples/services/shop/system.ts',
@@ -31,6 +34,8 @@ const systems = [
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
 
   { is: 'correct', system: 'examples/library/register/system.ts' },
+  { is: 'correct', system: libraryApp, option: 'mistake=none' },
+  ...libraryMistakes.map(({ name }) => ({ is: 'broken', system: libraryApp, option: `mistake=${name}` })),
   { is: 'correct', system: 'examples/services/counts/system.ts', option: 'read=for-update' },
   { is: 'broken', system: 'examples/services/counts/system.ts', option: 'read=plain' },
   { is: 'correct', system: 'examples/services/seats/system.ts', option: 'booking=atomic', docker: true },

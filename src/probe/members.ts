@@ -1,17 +1,17 @@
 // `POST /members` acts like an operator's script: it looks at the members that its own node knows,
 // however stale they are, and asks the library for the difference.
 
-import type { Membership } from '../../raft/config.ts';
-import { checkMembership } from '../../raft/config-validation.ts';
-import { RaftError } from '../../raft/errors.ts';
-import { toConfiguration } from '../../raft/member.ts';
-import { finalConfiguration, sameConfiguration } from '../../raft/protocol/configuration.ts';
-import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
-import { type ApiContext, okResponse, type Route } from './api-context.ts';
-import type { MembershipCall } from './node-observer.ts';
+import type { Membership } from '../raft/config.ts';
+import { checkMembership } from '../raft/config-validation.ts';
+import { RaftError } from '../raft/errors.ts';
+import { toConfiguration } from '../raft/member.ts';
+import { finalConfiguration, sameConfiguration } from '../raft/protocol/configuration.ts';
+import type { Configuration, NodeId } from '../raft/protocol/messages.ts';
+import type { MembershipCall, ProbeContext, ProbeRoute } from './context.ts';
+import { okResponse } from './responses.ts';
 
 /** Responds once the cluster has the requested members. */
-export const changeMembers: Route = async (context, { body }) => {
+export const changeMembers: ProbeRoute = async (context, { body }) => {
   const { raft, adminTimeoutMs: timeoutMs } = context;
   const members = checkMembership((body ?? {}) as Membership);
   const { self, members: expected } = raft.status();
@@ -41,7 +41,7 @@ export const changeMembers: Route = async (context, { body }) => {
   return okResponse(members);
 };
 
-function changeOne({ raft, adminTimeoutMs: timeoutMs }: ApiContext, id: NodeId, { seen, target }: MembershipCall) {
+function changeOne({ raft, adminTimeoutMs: timeoutMs }: ProbeContext, id: NodeId, { seen, target }: MembershipCall) {
   const wanted = target.find((member) => member.id === id);
   if (wanted === undefined) {
     return raft.removeMember(id, { timeoutMs });

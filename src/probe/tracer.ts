@@ -1,8 +1,8 @@
-import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
-import { latestConfiguration } from '../../raft/protocol/configuration.ts';
-import type { Configuration, Entry, Message } from '../../raft/protocol/messages.ts';
-import { leaderOf, type State } from '../../raft/protocol/state.ts';
-import type { MessageTrace, TracedEntry, TracedMember, TraceEvent, TraceLine } from '../../raft-rules/trace.ts';
+import type { DriverTrace } from '../raft/driver/driver-ports.ts';
+import { latestConfiguration } from '../raft/protocol/configuration.ts';
+import type { Configuration, Entry, Message } from '../raft/protocol/messages.ts';
+import { leaderOf, type State } from '../raft/protocol/state.ts';
+import type { MessageTrace, TracedEntry, TracedMember, TraceEvent, TraceLine } from '../raft-rules/trace.ts';
 
 type WithoutTimestamp<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
 

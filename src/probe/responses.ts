@@ -1,0 +1,20 @@
+import type { ApiResponse } from '../base/ports/network.ts';
+import type { RaftError } from '../raft/errors.ts';
+
+/** The body of an error response (status 400 or above). */
+export interface ApiError {
+  readonly error: { readonly code: string; readonly message: string; readonly definite: boolean };
+}
+
+/** Creates the response for a refused request, which definitely had no effect. */
+export function rejection(status: number, code: string, message: string): ApiResponse {
+  return { status, body: { error: { code, message, definite: true } } satisfies ApiError };
+}
+
+export function okResponse(body: unknown): ApiResponse {
+  return { status: 200, body };
+}
+
+export function errorResponse({ statusCode, code, message, definite }: RaftError): ApiResponse {
+  return { status: statusCode, body: { error: { code, message, definite } } satisfies ApiError };
+}

@@ -1,0 +1,59 @@
+// This program hands out unique IDs with the Raft library. STYLE selects how it uses the library.
+import { createServer } from 'node:http';
+import { isMainThread, Worker } from 'node:worker_threads';
+import { Raft } from 'raft-chaos/raft';
+
+const { NODE_NAME, NODES, PORT, STYLE } = process.env;
+
+let count = 0;
+const stateMachine = {
+  apply: () => ++count,
+  snapshot: () => Buffer.from(STYLE === 'signed-snapshots' ? `${count} by ${NODE_NAME}` : `${count}`),
+  restore: (bytes) => {
+    count = Number.parseInt(Buffer.from(bytes).toString(), 10);
+  },
+};
+const peers = Object.fromEntries(NODES.split(',').map((name) => [name, `${name}:7000`]));
+const changes = {
+  'addresses-as-names': { peers: Object.values(peers), self: peers[NODE_NAME] },
+  'only-itself': { peers: { [NODE_NAME]: peers[NODE_NAME] } },
+  'no-compaction': { compaction: null },
+  'no-state-machine': { stateMachine: undefined },
+  streamed: { stateMachine: { apply: () => {}, async *snapshot() {}, restoreFrom: async () => {} } },
+};
+const config = { peers, self: NODE_NAME, listen: '0.0.0.0:7000', path: '/data/raft', stateMachine, ...changes[STYLE] };
+
+async function startRaft(overrides) {
+  const raft = new Raft({ ...config, ...overrides });
+  await raft.start();
+  return raft;
+}
+
+async function main() {
+  if (STYLE === 'recreated') {
+    await (await startRaft()).stop();
+  }
+  const raft = STYLE === 'no-raft' ? null : await startRaft();
+  if (STYLE === 'two-groups') {
+    await startRaft({ path: '/data/other', listen: '0.0.0.0:7001', clusterId: 'other' });
+  }
+
+  const server = createServer((_, response) =>
+    raft.apply(new Uint8Array()).then(
+      ({ result }) => response.end(String(result)),
+      () => response.writeHead(503).end(),
+    ),
+  ).listen(Number(PORT));
+
+  process.once('exit', () => process.stdout.write('exiting\n'));
+  process.once('SIGTERM', async () => {
+    await raft.stop();
+    server.close().closeAllConnections();
+  });
+}
+
+if (STYLE === 'worker' && isMainThread) {
+  new Worker(new URL(import.meta.url));
+} else {
+  await main();
+}
