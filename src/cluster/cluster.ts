@@ -16,6 +16,7 @@ import type {
   LinkCondition,
   LinkTraffic,
   PowerCutFiles,
+  UnsyncedLoss,
 } from '../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
 import type { ExitCause, MachineLoadValue, NodeConnection } from '../history/event-values.ts';
@@ -174,9 +175,10 @@ export interface PowerFaults {
    * Kills the node, dropping or tearing its unsynced writes. Until `restart`, its address is
    * unresponsive: existing connections hang and new ones time out. After the restart, packets on
    * old connections are answered with a reset. Does nothing if the power is already off. Resolves
-   * to the paths of the image's own files whose unsynced writes were spared.
+   * to the paths of the image's own files whose unsynced writes were spared. `extent` defaults to
+   * `random` in simulations. In Docker, it is always `all`.
    */
-  cut(node: string, files?: PowerCutFiles): Promise<readonly string[]>;
+  cut(node: string, files?: PowerCutFiles, extent?: UnsyncedLoss): Promise<readonly string[]>;
   /**
    * Cuts the power just before the node's nth write, sync, rename or file removal from now, where n
    * is `call` (one-based). Resolves to a description of that call, such as

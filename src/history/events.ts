@@ -69,6 +69,8 @@ const eventSchemas = {
   'final-shutdown': v.object({ withStalledConnection: v.array(v.string()) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
   'final-restart': v.array(v.string()),
+  /** In the final restart, these nodes lost their power after new writes, instead of a kill. */
+  'final-power-cut': v.array(v.string()),
   /** Warnings about what the run skipped, because the cluster does not support it. */
   'not-tried': v.array(v.string()),
   /** The nodes' logs were searched for lines that show a failure. */

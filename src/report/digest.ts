@@ -6,7 +6,7 @@ import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
 import { missedTargets, notTried } from '../checker/health/fault-coverage.ts';
-import { finalRestartIndex } from '../checker/health/final-restart.ts';
+import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { checkedTraces } from '../checker/protocol.ts';
 import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
@@ -120,7 +120,7 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
     }
   }
   if (passed.includes('recovery') && finalRestartIndex(operations) >= 0) {
-    passed.push('final restart');
+    passed.push(hasFinalPowerCut(operations) ? 'final power cut' : 'final restart');
   }
   const health = { outcome: true, name: 'health', text: `checked: ${passed.join(', ')}` };
   return passed.length === 0 ? lines : [...lines, health];

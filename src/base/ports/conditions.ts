@@ -208,3 +208,6 @@ export type DelayDistribution =
  * files. A simulated disk holds only data.
  */
 export type PowerCutFiles = 'data' | 'all';
+
+/** A simulated power cut loses a random subset of the unsynced changes, or all of them. */
+export type UnsyncedLoss = 'random' | 'all';

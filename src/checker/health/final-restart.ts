@@ -6,7 +6,15 @@ import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
 import type { Validity } from '../verdict.ts';
 
-const advice = "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.";
+const killAdvice =
+  "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.";
+const powerAdvice =
+  'All nodes lost their power, and with it the writes that they had not synced. ' +
+  "If the system need not survive that, give it a `survives` without 'power'.";
+
+export function hasFinalPowerCut(history: readonly Operation[]): boolean {
+  return history.some((operation) => isEvent(operation, 'final-power-cut'));
+}
 
 /** The position of the final restart in a history, or -1. */
 export function finalRestartIndex(history: readonly Operation[]): number {
@@ -36,6 +44,7 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
       return decisive;
     }
 
+    const advice = hasFinalPowerCut(history) ? powerAdvice : killAdvice;
     const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;
     return {
       ...decisive,

@@ -17,8 +17,8 @@ export function createPowerFaults(clock: Clock, nodeOf: (name: string) => SimNod
   };
 
   return {
-    cut: async (name) => {
-      nodeOf(name).cutPower();
+    cut: async (name, _files, extent) => {
+      nodeOf(name).cutPower(extent);
       return [];
     },
     cutBeforeCall,

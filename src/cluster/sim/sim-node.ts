@@ -8,6 +8,7 @@
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
+import type { UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import type { ServerError } from '../../checker/health/failed-requests.ts';
@@ -428,12 +429,12 @@ export class SimNode {
   }
 
   /** Powers the machine off until the next start. Does nothing if it is already off. */
-  cutPower(): void {
+  cutPower(extent?: UnsyncedLoss): void {
     if (this.exitReason === 'power off' && this.state === 'dead') {
       return;
     }
     this.trace = this.wholeTrace();
-    this.host.powerLoss();
+    this.host.powerLoss(extent);
     this.#markDead('power off');
   }
 

@@ -15,6 +15,7 @@ import type { Run } from '../run-state.ts';
 import { applyClosingLoad } from './closing.ts';
 import { awaitCommitIndexes, awaitConvergence, compareReplicas, recordCommitLag } from './convergence.ts';
 import { runFinalChecks } from './final-checks.ts';
+import { cutPowerAfterWrites } from './final-power-cut.ts';
 import { awaitRecovery } from './recovery.ts';
 import { awaitSubscriptions } from './subscriptions.ts';
 
@@ -99,7 +100,10 @@ export async function restartAndReadAgain(run: Run): Promise<boolean> {
   run.context.onPhase('final restart');
   const nodes = servingNodes(cluster);
   beginEvent(record, 'final-restart', nodes);
-  await Promise.all(nodes.map((node) => cluster.kill(node)));
+  const { finalPowerCut } = run.options;
+  await (finalPowerCut === undefined
+    ? Promise.all(nodes.map((node) => cluster.kill(node)))
+    : cutPowerAfterWrites(run, nodes, finalPowerCut));
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   endEvent(record, 'final-restart', nodes);
 

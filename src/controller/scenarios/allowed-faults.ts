@@ -1,6 +1,7 @@
 // The limits within which scenarios choose: the faults that the user has named, or else those that
 // the system claims to survive.
 
+import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { leavesTimingOpen } from '../../nemesis/schedule.ts';
@@ -84,11 +85,25 @@ export function survivesFullRestart(
   chosen: readonly NemesisSpec[] | undefined,
 ): boolean {
   const claimed = listedFaults(system, options)?.map(parseNemesis) ?? chosen ?? defaultTolerated.map(parseNemesis);
-  return claimed.some(({ name, options }) => {
-    const hasAnyTarget = Object.keys(options).every((option) => ['every', 'for', 'from', 'until'].includes(option));
-    const killsAll = hasAnyTarget || (options['target'] === 'all' && options['signal'] !== 'term');
-    return killsAll && (name === 'kill' || name === 'power');
-  });
+  return claimed.some((spec) => (spec.name === 'kill' || spec.name === 'power') && mayCrashAll(spec));
+}
+
+/** A run with power faults ends with one of all nodes, if the system claims to survive that. */
+export function finalPowerCutOf(
+  { system, options }: SystemConfig,
+  nemeses: readonly NemesisSpec[],
+): { readonly finalPowerCut?: PowerCutFiles } {
+  const cuts = nemeses.filter(({ name }) => name === 'power');
+  const claimed = listedFaults(system, options)?.map(parseNemesis) ?? cuts;
+  if (cuts.length === 0 || !claimed.some((spec) => spec.name === 'power' && mayCrashAll(spec))) {
+    return {};
+  }
+  return { finalPowerCut: cuts.some((cut) => cut.options['files'] === 'all') ? 'all' : 'data' };
+}
+
+function mayCrashAll({ options }: NemesisSpec): boolean {
+  const hasAnyTarget = Object.keys(options).every((name) => ['every', 'for', 'from', 'until', 'files'].includes(name));
+  return hasAnyTarget || (options['target'] === 'all' && options['signal'] !== 'term');
 }
 
 /** The faults that a system supports in both backends, if it does not list what it survives. */

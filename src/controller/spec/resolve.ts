@@ -22,7 +22,7 @@ import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
-import { survivesFullRestart } from '../scenarios/allowed-faults.ts';
+import { finalPowerCutOf, survivesFullRestart } from '../scenarios/allowed-faults.ts';
 import { playsHardCases } from '../scenarios/pace.ts';
 import { fallbackSlot, planAvailable, rotationOf, type Slot, slotOf } from '../scenarios/rotation.ts';
 import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
@@ -110,6 +110,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     ...(plan && { scenario: plan.scenario }),
     ...(plan?.unavailableFaults && { unavailableFaults: plan.unavailableFaults }),
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
+    ...finalPowerCutOf(context, nemeses),
     ...plain,
     ...(values.timeLimitMs === undefined &&
       playsHardCases({ system, nodeCount: nodes.length }, nemeses) && { finishesCases: true }),

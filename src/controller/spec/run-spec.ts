@@ -2,6 +2,7 @@ import * as v from 'valibot';
 import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
+import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { features } from '../../cluster/features.ts';
 import type { RunFacts } from '../../nemesis/schedule.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
@@ -29,6 +30,11 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly unavailableFaults?: readonly UnavailableFaults[];
   /** Set if nobody chose `timeLimitMs`, so that the load goes on until its hard cases are done. */
   readonly finishesCases?: true;
+  /**
+   * If this is set, a final restart begins with a power cut of these files instead of a kill. It
+   * stays when shrinking removes the run's other power cuts.
+   */
+  readonly finalPowerCut?: PowerCutFiles;
   readonly concurrency: number;
   readonly readers: number;
   /** The operation timeouts. Every other client of a node has the longer one. */
@@ -192,6 +198,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       v.array(v.object({ feature: v.picklist(features), reason: v.string(), faults: v.array(v.string()) })),
     ),
     finishesCases: v.exactOptional(v.literal(true)),
+    finalPowerCut: v.exactOptional(v.picklist(['data', 'all'])),
     concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
     readers: count,
     opTimeoutMs: derivedOptions.opTimeoutMs.type.value,

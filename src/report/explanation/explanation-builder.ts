@@ -100,6 +100,14 @@ export class ExplanationBuilder {
     this.#addStep({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
   }
 
+  addFinalPowerCut(nodes: readonly string[], timeNs: number): void {
+    for (const node of nodes) {
+      this.#traceExplainer?.addPowerLoss?.(node);
+    }
+    const text = 'Final restart: all nodes lose their power and their unsynced writes, and start again';
+    this.#addStep({ timeNs, kind: 'event', nodes, text, priority: 2 });
+  }
+
   /** Adds a node's unexpected exit to the explanation. */
   addCrash({ node, cause = 'itself', output }: NodeCrashValue, timeNs: number): void {
     const externalCause = externalCauses[cause];

@@ -200,6 +200,10 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
     }
   }
 
+  for (const { time = 0, value } of eventsOf(operations, 'final-power-cut')) {
+    add(time, (builder) => builder.addFinalPowerCut(value, time));
+  }
+
   // A restart is not recorded, but the node's next successful response proves it.
   for (const { time = 0, value } of eventsOf(operations, 'node-crash')) {
     add(time, (builder) => builder.addCrash(value, time));

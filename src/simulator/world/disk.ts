@@ -5,7 +5,13 @@
 // - disk-scheduler.ts decides when each operation takes effect, and whether it fails.
 
 import type { Clock } from '../../base/ports/clock.ts';
-import type { DelayDistribution, DiskCounters, DiskFault, DiskOperationKind } from '../../base/ports/conditions.ts';
+import type {
+  DelayDistribution,
+  DiskCounters,
+  DiskFault,
+  DiskOperationKind,
+  UnsyncedLoss,
+} from '../../base/ports/conditions.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { FileSystem } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
@@ -37,9 +43,9 @@ export interface MemoryDisk {
   crash(): void;
   /**
    * Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change
-   * is randomly kept or lost.
+   * is randomly kept or lost, unless `extent` is `all`.
    */
-  powerLoss(random: Random): void;
+  powerLoss(random: Random, extent?: UnsyncedLoss): void;
   /**
    * Stops a process partway through a sequence of calls. Counting from now, the `call`-th mutating
    * call (one-based) and all later ones have no effect. `kill` receives the kind and path of that
@@ -132,9 +138,9 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       }),
 
     crash: () => scheduler.abortPendingCalls(),
-    powerLoss: (powerLossRandom) => {
+    powerLoss: (powerLossRandom, extent = 'random') => {
       scheduler.abortPendingCalls();
-      const { lost, torn } = losePower(root, powerLossRandom);
+      const { lost, torn } = losePower(root, powerLossRandom, extent);
       damage.lostWrites += lost;
       damage.tornWrites += torn;
     },

@@ -9,6 +9,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
+import type { UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { DiskImage } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
 
@@ -16,7 +17,7 @@ import type { Random } from '../../base/random.ts';
 export const sectorBytes = 512;
 
 /** The chances that an unsynced change survives. A power loss picks one per file and directory. */
-const survivalPercents = [0, 50, 100];
+const survivalPercents = { random: [0, 50, 100], all: [0] };
 
 /**
  * A simulated file, with both its cached and its durable contents. On a power loss, one of three
@@ -133,7 +134,7 @@ export class StoredFile {
   }
 
   /** Simulates a power loss for this file. Adds the lost and torn writes to `loss`. */
-  losePower(random: Random, loss: PowerLossStats): void {
+  losePower(random: Random, extent: UnsyncedLoss, loss: PowerLossStats): void {
     // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would
     // shift the random sequence for the other files.
     if (this.#isUnmodified) {
@@ -141,7 +142,7 @@ export class StoredFile {
     }
 
     const changes = this.#takeUnsynced(this.changeCount).map(splitIntoSectors);
-    const nextSurvives = this.#drawSurvivalRule(random, changes.flat().length);
+    const nextSurvives = this.#drawSurvivalRule(random, extent, changes.flat().length);
 
     for (const parts of changes) {
       let survivorCount = 0;
@@ -163,8 +164,8 @@ export class StoredFile {
   }
 
   /** Returns a function that tells, for one unsynced sector after another, whether it survives. */
-  #drawSurvivalRule(random: Random, sectorCount: number): () => boolean {
-    const keepPercent = random.pick(survivalPercents);
+  #drawSurvivalRule(random: Random, extent: UnsyncedLoss, sectorCount: number): () => boolean {
+    const keepPercent = random.pick(survivalPercents[extent]);
     const keepsPrefix = this.preservesOrder && keepPercent === 50;
     if (!keepsPrefix) {
       return () => random.integer(1, 100) <= keepPercent;
@@ -401,11 +402,11 @@ export class StoredDirectory {
   }
 
   /** Chooses the unsynced changes that survive, and adds them to `survivors`. */
-  pickSurvivors(random: Random, survivors: Set<DirectoryChange>): void {
+  pickSurvivors(random: Random, extent: UnsyncedLoss, survivors: Set<DirectoryChange>): void {
     if (this.#isUnmodified) {
       return;
     }
-    const keepPercent = random.pick(survivalPercents);
+    const keepPercent = random.pick(survivalPercents[extent]);
     for (const change of this.#unsynced) {
       if (random.integer(1, 100) > keepPercent) {
         continue;
@@ -436,9 +437,9 @@ export class StoredDirectory {
 
 /**
  * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
- * changes.
+ * changes, unless `extent` is `all`.
  */
-export function losePower(root: StoredDirectory, random: Random): PowerLossStats {
+export function losePower(root: StoredDirectory, random: Random, extent: UnsyncedLoss): PowerLossStats {
   const loss = { lost: 0, torn: 0 };
 
   // Collect the whole tree: the loop also visits what it adds.
@@ -456,7 +457,7 @@ export function losePower(root: StoredDirectory, random: Random): PowerLossStats
   // cross-directory rename can force the other half to be kept too.
   const survivors = new Set<DirectoryChange>();
   for (const directory of directories) {
-    directory.pickSurvivors(random, survivors);
+    directory.pickSurvivors(random, extent, survivors);
   }
   for (const directory of directories) {
     directory.losePower(survivors, loss);
@@ -464,7 +465,7 @@ export function losePower(root: StoredDirectory, random: Random): PowerLossStats
 
   for (const inode of all) {
     if (inode instanceof StoredFile) {
-      inode.losePower(random, loss);
+      inode.losePower(random, extent, loss);
     }
   }
   return loss;

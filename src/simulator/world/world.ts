@@ -8,7 +8,7 @@
 import { assert, present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
-import type { ClockChange } from '../../base/ports/conditions.ts';
+import type { ClockChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
 import type { FileSystem } from '../../base/ports/file-system.ts';
@@ -55,10 +55,10 @@ export interface MemoryHost {
    */
   crash(): void;
   /**
-   * Cuts the power, whether or not a process is running. Unsynced writes are randomly kept or lost.
+   * Cuts the power, whether or not a process is running. Some or all unsynced writes are lost.
    * Peers are not notified, and messages to the host are lost until the next `start`.
    */
-  powerLoss(): void;
+  powerLoss(extent?: UnsyncedLoss): void;
   /** Stops the process until `resume` is called, like SIGSTOP. */
   pause(): void;
   /** Resumes a paused process, like SIGCONT. */
@@ -163,11 +163,11 @@ function memoryHost(
       network.crash(name);
       disk.crash();
     },
-    powerLoss: () => {
+    powerLoss: (extent) => {
       process?.kill();
       process = null;
       network.powerLoss(name);
-      disk.powerLoss(powerLossRandom);
+      disk.powerLoss(powerLossRandom, extent);
     },
     pause: () => runningProcess().pause(),
     resume: () => runningProcess().resume(),

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { notTried } from '../../../src/checker/health/fault-coverage.ts';
 import { atEachFinalState } from '../../../src/checker/health/final-restart.ts';
 import { watchSnapshots } from '../../../src/controller/monitors/role-monitor.ts';
-import { survivesFullRestart } from '../../../src/controller/scenarios/allowed-faults.ts';
+import { finalPowerCutOf, survivesFullRestart } from '../../../src/controller/scenarios/allowed-faults.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { parseNemesis } from '../../../src/nemesis/spec.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
@@ -68,6 +68,34 @@ describe('the final restart', () => {
       false,
     );
     expect(checker([{ index: 0, type: 'invoke', process: 'nemesis', f: 'final-restart' }])).toEqual(invalid);
+  });
+});
+
+describe('the final power cut', () => {
+  it.each([
+    ['ok-synced', '', /^VALID.*final\s+power\s+cut/s],
+    // The quiet time lets it sync everything but the writes just before the cut.
+    ['bad-idle-sync', '--quiet-time 3', /^INVALID.*lost: After the final restart: .*lost\s+their\s+power/s],
+    ['bad-idle-sync', '--nemesis none', /^VALID.*final\s+restart/s],
+    ['bad-idle-sync', '--final-restart none', /^VALID/],
+  ])('checks the journal %s %s', async (style, more, output) => {
+    const args = `run --system test/verdicts/accuracy/systems/durable-journal.mjs --option style=${style} --backend sim --seed 1 --time-limit 3 --rate 30 ${more}`;
+    const { stdout, stderr } = await withDirectory((directory) =>
+      runInProcess([...args.trim().split(' '), '--runs-dir', directory]),
+    );
+    expect(stdout || stderr).toMatch(output);
+  });
+
+  it.each([
+    [['power'], 'power:target=one', 'data'],
+    [['power'], 'power:files=all', 'all'],
+    [['power'], 'kill', undefined],
+    [['kill', 'power:target=one'], 'power', undefined],
+    [undefined, 'power', 'data'],
+    [undefined, 'power:target=one', undefined],
+  ])('follows survives %j and the nemesis %s', (survives, nemesis, files) => {
+    const system = { name: 'any', port: 1, clients: {}, ...(survives && { survives }) };
+    expect(finalPowerCutOf({ system, options: {}, nodeCount: 3 }, [parseNemesis(nemesis)]).finalPowerCut).toBe(files);
   });
 });
 

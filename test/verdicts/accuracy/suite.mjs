@@ -168,6 +168,8 @@ const systems = [
   styled('journal', 'bad-unreadable', 'set'),
   styled('journal', 'bad-skipped', 'set'),
   styled('journal', 'bad-flush-at-exit', 'set'),
+  styled('durable-journal', 'ok-synced', 'set', { docker: true }),
+  styled('durable-journal', 'bad-idle-sync', 'set', { docker: true }),
   styled('leader-only', 'ok-hint', 'register'),
   styled('leader-only', 'ok-no-hint', 'set'),
   styled('leader-only', 'bad-deposed', 'register'),

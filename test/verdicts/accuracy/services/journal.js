@@ -1,7 +1,8 @@
 // Sets that one node serves from memory, and appends to a journal that only a start reads.
 // `bad-unreadable` writes a record that it cannot parse, and `bad-skipped` omits one.
-// `bad-flush-at-exit` writes its records only on SIGTERM.
-import { appendFileSync, readFileSync } from 'node:fs';
+// `bad-flush-at-exit` writes its records only on SIGTERM. `ok-synced` survives a power cut, while
+// `bad-idle-sync` syncs only after two seconds without a write.
+import { appendFileSync, fsyncSync, openSync, readFileSync } from 'node:fs';
 import { serve } from './serve.js';
 
 const path = '/data/journal';
@@ -19,6 +20,15 @@ if (['ok-graceful', 'bad-flush-at-exit'].includes(process.env.STYLE)) {
   });
 }
 
+let sync = () => {};
+if (['ok-synced', 'bad-idle-sync'].includes(process.env.STYLE)) {
+  const file = openSync(path, 'r+');
+  fsyncSync(file);
+  fsyncSync(openSync('/data', 'r'));
+  const idleTimer = setTimeout(() => fsyncSync(file), 2000);
+  sync = () => (process.env.STYLE === 'ok-synced' ? fsyncSync(file) : idleTimer.refresh());
+}
+
 serve({
   add(set, element) {
     const line = `${JSON.stringify({ set, element })}\n`;
@@ -28,6 +38,7 @@ serve({
     } else {
       appendFileSync(path, records.length === 5 ? (wrong ?? line) : line);
     }
+    sync();
     records.push({ set, element });
   },
   read: (set) => records.filter((record) => record.set === set).map(({ element }) => element),

@@ -1,0 +1,9 @@
+import { defineSystem } from 'raft-chaos';
+import journal from './journal.mjs';
+
+export default defineSystem({
+  ...journal,
+  name: 'durable-journal',
+  // The one power cut of the run's load comes before the writes, so only the final one loses any.
+  survives: ['power:target=all:at=0:for=0.01'],
+});
