@@ -21,6 +21,8 @@ import { Waits } from './waits.ts';
 
 /** Some outages begin only when a connection, a lease or a request times out. */
 const longFaultMs = 5000;
+/** A write does not show that all nodes have caught up. Dense faults do not wait for that. */
+const warmUpMs = 1000;
 /** A gap in the acknowledged writes of this length shows that the fault has hit the leader. */
 const clearGapMs = 1000;
 
@@ -168,7 +170,13 @@ export class FailoverTest {
   async #awaitWrites(): ReturnType<Rounds['awaitStart']> {
     const wait = this.#wait;
     const writes = present(this.#ports.writes, 'the failover test requires a write monitor');
-    await wait.forWrites(writes, Math.min(longFaultMs, wait.remainingMs() / 4));
+    // The harness's own check of the clients may have written to every node already.
+    const goal = writes.acknowledgedWrites() + fewWrites;
+    const hasServed = async () => (writes.haveAllWritten() && writes.acknowledgedWrites() >= goal) || null;
+    await wait.poll(Math.min(longFaultMs, wait.remainingMs() / 4), hasServed);
+    if (this.#plan.tester.schedule.kind === 'paced') {
+      await wait.sleep(warmUpMs);
+    }
     return wait.isStopped || wait.remainingMs() <= 0 ? null : {};
   }
 
