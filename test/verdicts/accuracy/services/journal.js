@@ -1,7 +1,7 @@
 // Sets that one node serves from memory, and appends to a journal that only a start reads.
 // `bad-unreadable` writes a record that it cannot parse, and `bad-skipped` omits one.
 // `bad-flush-at-exit` writes its records only on SIGTERM. `ok-synced` survives a power cut, while
-// `bad-idle-sync` syncs only after two seconds without a write.
+// `bad-idle-sync` syncs its first records, and later ones only after two idle seconds.
 import { appendFileSync, fsyncSync, openSync, readFileSync } from 'node:fs';
 import { serve } from './serve.js';
 
@@ -26,7 +26,7 @@ if (['ok-synced', 'bad-idle-sync'].includes(process.env.STYLE)) {
   fsyncSync(file);
   fsyncSync(openSync('/data', 'r'));
   const idleTimer = setTimeout(() => fsyncSync(file), 2000);
-  sync = () => (process.env.STYLE === 'ok-synced' ? fsyncSync(file) : idleTimer.refresh());
+  sync = () => (process.env.STYLE === 'ok-synced' || records.length < 5 ? fsyncSync(file) : idleTimer.refresh());
 }
 
 serve({
