@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { withDirectory } from './cli/command-line.ts';
+import { needsLinux, needsProgram } from './support/needs.ts';
 
 const root = join(import.meta.dirname, '..');
 const load = (name: string) => import(join(root, `scripts/mutants/${name}.mjs`));
@@ -83,6 +84,12 @@ describe('subjects', () => {
     await withDirectory(async (folder) => expect(existsSync(plant(folder))).toBe(true));
   });
 
+  it('have edits that still apply to hashicorp/raft, and compile', { tags: 'slow' }, async ({ skip }) => {
+    skip(!needsProgram('go', 'version'));
+    const { plant } = await load('subjects/hashicorp');
+    await withDirectory(async (folder) => expect(existsSync(await plant(folder))).toBe(true));
+  });
+
   it('replace only the rows of the page that were measured again', async () => {
     const { writeSubjectRow } = await load('page');
     const original = readFileSync(join(root, 'docs/mistakes.md'), 'utf8');
@@ -103,7 +110,8 @@ describe('subjects', () => {
     });
   });
 
-  it('are invalid with a mistake, and valid without it', { tags: 'slow' }, async () => {
+  it('are invalid with a mistake, and valid without it', { tags: 'slow' }, async ({ skip }) => {
+    skip(!needsLinux('/proc'));
     await withDirectory(async (folder) => {
       const page = join(folder, 'mistakes.md');
       const command = ['scripts/mutants/main.mjs', '--subject', 'library-app', '--page', page];
