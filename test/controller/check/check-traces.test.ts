@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, type TestOptions } from 'vitest';
 import { plural } from '../../../src/base/format.ts';
 import { checkProtocol, type ProtocolRule, type RuleViolation } from '../../../src/checker/protocol.ts';
 import { recordRuleViolations } from '../../../src/controller/check/check-traces.ts';
+import { RunCounters } from '../../../src/controller/run-counters.ts';
 import type { RunSpec } from '../../../src/controller/spec/run-spec.ts';
 import { traceFilesIn } from '../../../src/controller/store/trace-files.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
@@ -22,7 +23,17 @@ interface Violations {
 async function findViolations(options: RunSpec): Promise<Violations> {
   const run = await simulate(options, runsDirectory);
   const recorded: NewOperation[] = [];
-  await recordRuleViolations((operation) => recorded.push(operation), traceFilesIn(run.folder), run.test, undefined);
+  const counters = new RunCounters();
+  for (const operation of run.operations) {
+    counters.count(operation);
+  }
+  await recordRuleViolations(
+    (operation) => recorded.push(operation),
+    traceFilesIn(run.folder),
+    run.test,
+    undefined,
+    counters.damagedNodes,
+  );
   rmSync(run.folder, { recursive: true });
   const traced = recorded.map((operation, index) => ({ index, ...operation }));
   return { seen: violationsIn(run.operations), traced };
@@ -67,10 +78,8 @@ it.each<[string, ProtocolRule]>([
   ['hasty-membership', 'leader-completeness'],
 ])('traces show the same rule violation as the simulation with the bug %s', { tags: 'slow' }, async (bug, rule) => {
   const { seen, traced } = await findViolations(specOf({ backend: 'sim', bug, timeLimitMs: 20_000 }, 3));
-  const [broken] = violationsIn(traced);
-  // The simulation may have found an earlier violation for which the traces lack details.
-  const same = seen.find((each) => each.rule === rule);
-  expect(same).toBeDefined();
-  expect(broken).toMatchObject({ ...same, rule, timeNs: expect.any(Number) });
-  expect(checkProtocol(traced).anomalies[0]).toMatchObject({ kind: rule, sentence: `${broken?.sentence}.` });
+  // Each monitor may find an earlier violation, which the other cannot see.
+  expect(seen).toContainEqual(expect.objectContaining({ rule }));
+  expect(violationsIn(traced)).toContainEqual(expect.objectContaining({ rule, timeNs: expect.any(Number) }));
+  expect(checkProtocol(traced).anomalies.map(({ kind }) => kind)).toContain(rule);
 });
