@@ -22,6 +22,7 @@ export function createServerClass<Instance extends Server>(
     readonly #options: ConnectionOptions;
     #inner: SimServer | null = null;
     #isClosing = false;
+    #isReferenced = true;
 
     constructor(...args: readonly unknown[]) {
       super(...args);
@@ -37,7 +38,7 @@ export function createServerClass<Instance extends Server>(
         this.once('listening', done as () => void);
       }
       const inner = net.createServer(connectionOptionsOf(this.#options));
-      this.#inner = inner;
+      this.#inner = this.#isReferenced ? inner : inner.unref();
       inner.maxConnections = this.maxConnections;
       inner.on('connection', (socket: SimSocket) => this.emit('connection', socket));
       inner.on('error', (error) => this.emit('error', error));
@@ -89,11 +90,13 @@ export function createServerClass<Instance extends Server>(
     }
 
     override ref(): this {
+      this.#isReferenced = true;
       this.#inner?.ref();
       return this;
     }
 
     override unref(): this {
+      this.#isReferenced = false;
       this.#inner?.unref();
       return this;
     }
