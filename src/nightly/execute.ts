@@ -166,10 +166,12 @@ class AdaptiveLimiter {
 async function runBatch(execution: NightlyExecution, batch: Batch): Promise<BatchRecord> {
   const { test, index, firstSeed, runs, turn } = batch;
   const startedAt = new Date();
+  const spareMs = Math.max(0, execution.deadlineMs - startedAt.getTime() - estimateDurationMs(batch));
+  const needsTimeLimit = turn !== undefined && (turn.isShortened || turn.maxExtensionMs > spareMs);
   const options = {
     ...test.options,
     ...(test.workload === null && turn && { workload: turn.workload }),
-    ...(turn?.isShortened && { timeLimit: turn.durationMs / 1000 }),
+    ...(needsTimeLimit && { timeLimit: turn.durationMs / 1000 }),
     seed: firstSeed,
     // A known failure is repeated as its command says, and not as a turn in a series.
     ...(test.seed === undefined && { seeds: runs }),

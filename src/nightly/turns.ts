@@ -6,7 +6,7 @@
 //    A workload that borrows the client of another sends the same requests, so its pairs go last.
 
 import { type RunRequest, resolveSpec, turnCountOf } from '../controller/spec/resolve.ts';
-import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
 import type { TurnName } from './nightly-record.ts';
 
 export interface Turn extends TurnName {
@@ -14,6 +14,8 @@ export interface Turn extends TurnName {
   readonly slot: number;
   /** The time from the start of the load until the final reads. */
   readonly durationMs: number;
+  /** A run that goes on until its hard cases are reached may take this much longer. */
+  readonly maxExtensionMs: number;
   /** Whether `durationMs` replaces the scenario's time limit. */
   readonly isShortened: boolean;
 }
@@ -52,9 +54,10 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
 
 export function orderTurns({ request, workloads, hasSwarm, recentRuns }: TurnRequest): TurnOrder {
   const specs = scenarioSpecs(request);
-  const pairs = specs.flatMap(({ scenario = null, seed, timeLimitMs, quietTimeMs = 0 }) => {
-    const durationMs = timeLimitMs + quietTimeMs;
-    return workloads.map((workload) => ({ workload, scenario, slot: seed, durationMs, isShortened: false }));
+  const pairs = specs.flatMap((spec) => {
+    const { scenario = null, seed, timeLimitMs, quietTimeMs = 0 } = spec;
+    const times = { durationMs: timeLimitMs + quietTimeMs, maxExtensionMs: maxLoadMs(spec) - timeLimitMs };
+    return workloads.map((workload) => ({ workload, scenario, slot: seed, ...times, isShortened: false }));
   });
   const runs = new Map(pairs.map((pair) => [pair, recentRuns(pair)]));
   const pairsOf = (slot: number): readonly Turn[] => pairs.filter((pair) => pair.slot === slot);
@@ -112,5 +115,9 @@ function takeLeastRun(pairs: readonly Turn[], runs: Map<Turn, number>, count = p
 function shorten(turns: readonly Turn[], totalMs: number): readonly Turn[] {
   const shareMs = 1000 * Math.floor(totalMs / turns.length / 1000) - clusterOverheadMs;
   const durationMs = Math.max(minShortenedMs, shareMs);
-  return turns.map((turn) => (turn.durationMs > durationMs ? { ...turn, durationMs, isShortened: true } : turn));
+  return turns.map((turn) =>
+    turn.durationMs + turn.maxExtensionMs > durationMs
+      ? { ...turn, durationMs: Math.min(turn.durationMs, durationMs), isShortened: true }
+      : turn,
+  );
 }
