@@ -40,6 +40,7 @@ export function planFailoverTest(
   recurring: readonly ScheduledNemesis[],
   monitor: ServiceMonitor | undefined,
   isElectionTimeUnknown: boolean,
+  maxExtensionMs: number,
 ): FailoverPlan | null {
   const sparse = recurring.filter(({ schedule }) => schedule.kind !== 'dense');
   const inRounds = sparse.filter(({ schedule }) => schedule.kind !== 'paced');
@@ -58,7 +59,11 @@ export function planFailoverTest(
   }
 
   const waiting = recurring.filter((scheduled) => scheduled !== tester || scheduled.schedule.kind === 'dense');
-  const deadlineNs = Math.min(tester.endNs, ...waiting.map((other) => latestStartNs(other, service !== undefined)));
+  // A run without a time limit waits for a slow failover, unless a nemesis has times of its own.
+  const mayExtend = recurring.every(({ schedule }) => schedule.kind === 'paced' && schedule.untilMs === undefined);
+  const deadlineNs =
+    (mayExtend ? maxExtensionMs * 1e6 : 0) +
+    Math.min(tester.endNs, ...waiting.map((other) => latestStartNs(other, service !== undefined)));
   const hasTime = waiting.length === 0 || beginNs + minRoundMs(tester) * 1e6 <= deadlineNs;
   return hasTime ? { tester, deadlineNs, measuresElection, service } : null;
 }

@@ -18,6 +18,8 @@ interface SchedulerSettings extends RunFacts {
   readonly steps: StepFeed;
   /** The run may exceed its time limit by this much, to finish its hard cases. */
   readonly maxExtensionMs: number;
+  /** Whether a hard case may kill all nodes at once. */
+  readonly mayKillAll: boolean;
   /** This is undefined if the system does not state it. The failover test then measures one. */
   readonly electionTimeoutMs: Range | undefined;
 }
@@ -62,7 +64,12 @@ export class Schedulers implements RunningNemesis {
   async #runRecurring(): Promise<void> {
     const { hasSpareReplica, electionTimeoutMs } = this.#settings;
     const recurring = this.#nemeses.filter(({ schedule }) => schedule.kind !== 'once');
-    const plan = planFailoverTest(recurring, this.#ports.service, hasSpareReplica && electionTimeoutMs === undefined);
+    const plan = planFailoverTest(
+      recurring,
+      this.#ports.service,
+      hasSpareReplica && electionTimeoutMs === undefined,
+      this.#settings.maxExtensionMs,
+    );
     const failoverMs = plan === null ? undefined : await this.#start(new FailoverTest(plan, this.#ports));
 
     await Promise.all([
@@ -86,7 +93,14 @@ export class Schedulers implements RunningNemesis {
       const group = paced.filter((scheduled) => scheduled.beginNs === beginNs);
       const mustEnd = group.some(({ schedule }) => schedule.untilMs !== undefined);
       const maxExtensionMs = mustEnd ? 0 : this.#settings.maxExtensionMs;
-      const settings = { random, endNs: group[0]!.endNs, maxExtensionMs, maxElectionTimeoutMs, measuredFailoverMs };
+      const settings = {
+        random,
+        endNs: group[0]!.endNs,
+        maxExtensionMs,
+        mayKillAll: this.#settings.mayKillAll,
+        maxElectionTimeoutMs,
+        measuredFailoverMs,
+      };
       await this.#start(new PacedScheduler(group, this.#ports, settings));
     }
   }

@@ -411,10 +411,15 @@ export class Clients {
    * worker is pinned to one node. Otherwise, it rotates through them. Nodes that recently failed to
    * respond are skipped. Returns null if that leaves none.
    */
-  #pickNode({ index, operationCount, isReadOnly }: Worker): string | null {
+  #pickNode(worker: Worker): string | null {
+    const { index, operationCount, isReadOnly } = worker;
     const { nodes, concurrency } = this.#settings;
     if (index === spareClient) {
       return null;
+    }
+    // A restriction must not keep a client from releasing a lock for which the others wait.
+    if (this.#limit !== null && this.#needsCleanup(worker)) {
+      return worker.lastNode;
     }
     if (isReadOnly || concurrency >= nodes.length) {
       return this.#availableNode(nodes[index % nodes.length]);

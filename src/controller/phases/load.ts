@@ -89,7 +89,14 @@ function scheduleNemeses({ options, cluster, steps, random }: Run, ports: FaultD
   );
   const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
   const maxExtensionMs = maxLoadMs(options) - options.timeLimitMs;
-  return new Schedulers(nemeses, ports, { ...facts, maxExtensionMs, random, steps, electionTimeoutMs });
+  return new Schedulers(nemeses, ports, {
+    ...facts,
+    maxExtensionMs,
+    mayKillAll: options.finalRestart === 'all',
+    random,
+    steps,
+    electionTimeoutMs,
+  });
 }
 
 /**

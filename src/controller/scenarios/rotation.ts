@@ -42,10 +42,10 @@ export function slotOf(context: ScenarioContext, seed: number): Slot {
   return { scenario, seed, round: Math.floor(seed / rotation.length) };
 }
 
-/** The slot of a seed, with the scenario that applies to every system. */
+/** The scenario that applies to every system, in a round without file damage for any seed. */
 export function fallbackSlot(context: ScenarioContext, seed: number): Slot {
   const scenario = present(findScenario(fallbackNames[context.mode]), 'the fallback is a scenario');
-  return { ...slotOf(context, seed), scenario };
+  return { scenario, seed, round: 1 };
 }
 
 /** Plans the run of a slot: by its scenario, or by the fallback if that cannot use the turn. */

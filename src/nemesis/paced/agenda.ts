@@ -16,6 +16,7 @@ export type PacedNemesis = ScheduledNemesis<'paced'>;
 
 /** Enough for every shape of partition, and for every target. */
 const plainFaultsPerPass = 6;
+const owedPlainFaults = 2;
 /** A nemesis gets one more turn in each rotation for so many hard cases. */
 const casesPerTurn = 3;
 /** Each action needs a turn without a fault before it can be interrupted. */
@@ -54,11 +55,18 @@ export class Agenda {
     return this.#nemeses.filter(({ roundCount, schedule }) => roundCount === 0 && !schedule.playsOnlyCases);
   }
 
-  /** Returns the nemeses that have yet to finish their first hard cases, or else two rotations. */
+  /**
+   * Returns the nemeses that have yet to finish their first hard cases. A run of several nemeses is
+   * meant to be broad, so each of them is also owed a few plain faults.
+   */
   get unfinished(): readonly PacedNemesis[] {
     return this.#nemeses.filter((paced) => {
-      const { isFirst, queue } = this.#passOf(paced);
-      return paced.schedule.cases.length > 0 ? isFirst && queue.length > 0 : paced.roundCount < 2 * turnCountOf(paced);
+      if (paced.schedule.cases.length === 0) {
+        return paced.roundCount < owedPlainFaults * turnCountOf(paced);
+      }
+      const { isFirst, queue, plainFaultsLeft } = this.#passOf(paced);
+      const owesPlainFaults = this.#nemeses.length > 1 && plainFaultsPerPass - plainFaultsLeft < owedPlainFaults;
+      return isFirst && (queue.length > 0 || owesPlainFaults);
     });
   }
 

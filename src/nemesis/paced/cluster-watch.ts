@@ -107,7 +107,10 @@ export class ClusterWatch {
 
   /** Counts the writes since `sinceNs` that `node` has neither acknowledged nor refused. */
   openWrites(node: string, sinceNs: number): number {
-    return this.#writes.open().filter((write) => write.node === node && write.startNs >= sinceNs).length;
+    // A write in flight is listed under the first node that was asked, which may have redirected it.
+    const isRedirected = this.soleWriter() === node;
+    return this.#writes.open().filter((write) => (isRedirected || write.node === node) && write.startNs >= sinceNs)
+      .length;
   }
 
   nameOf(leader: ReportedStatus): string {

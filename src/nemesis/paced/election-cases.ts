@@ -17,6 +17,11 @@ import {
   reached,
 } from './hard-case.ts';
 
+const needsFullRestart: CaseResult = {
+  kind: 'unreachable',
+  outcome: 'it kills all nodes, which needs --final-restart all',
+};
+
 /** A candidate has the voters' last term, but lacks committed entries (section 5.4.1). */
 const laggingCandidate: HardCase = {
   name: 'lagging-candidate',
@@ -25,6 +30,9 @@ const laggingCandidate: HardCase = {
   play: async (context) => {
     const { nemesis, leader, followers, watch } = context;
     const [candidate, ...voters] = followers;
+    if (nemesis === 'kill' && !context.mayKillAll) {
+      return needsFullRestart;
+    }
     const formsStar = nemesis === 'partition' && voters.length > 1;
     const lag = await (formsStar ? context.separate(candidate, leader) : context.disable(candidate));
     if (!(await watch.forWrites(fewWrites, watch.except(candidate)))) {
@@ -61,9 +69,9 @@ const outdatedCandidate: HardCase = {
       load.restrict({ nodes: [leader] });
       await watch.sleep(0.05);
     }
-    const isolation = await context.disable(leader);
     const cutNs = watch.nowNs();
-    await watch.sleep(0.2);
+    const isolation = await context.disable(leader);
+    await watch.sleep(0.3);
     // Without a status, only a write shows the successor.
     load.restrict(watch.hasStatus ? { nodes: [leader] } : { nodes: followers, maxWrites: 1 });
     const successor = await watch.forSuccessor(followers);
@@ -72,13 +80,16 @@ const outdatedCandidate: HardCase = {
     }
 
     // The successor commits one write, whose loss clients would see, unless that evens the logs.
+    // Without indexes, assume that it has begun its term with an empty entry.
     await watch.sleep(0.05);
-    if (watch.hasStatus && (await logLead(context, leader, successor.node)) !== 1) {
+    let lead = (await logLead(context, leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 1;
+    if (!watch.hasStatus) {
+      lead--;
+    } else if (lead > 1) {
       load.restrict({ nodes: [successor.node], maxWrites: 1 });
       await watch.forWrites(1, followers);
+      lead = (await logLead(context, leader, successor.node)) ?? lead - 1;
     }
-    // Without indexes, assume that the successor has appended an empty entry and that write.
-    const lead = (await logLead(context, leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 2;
     if (lead <= 0) {
       return missed(`the log of ${leader} was not longer`);
     }
@@ -119,9 +130,14 @@ async function awaitSoleCandidate(
   if ((await watch.forLeader([candidate], 1.6 * watch.electionMs)) !== null) {
     load.restrict(null);
     await watch.forWrites(fewWrites, [candidate]);
-    return reached('elected');
+    // Without a status, this write may as well have been forwarded to a leader that was missed.
+    return watch.knowsLeader ? reached('elected') : missed('the leader was not found');
   }
-  const leader = (await watch.status(candidate))?.leader;
+  const status = await watch.status(candidate);
+  if (status === null && watch.hasStatus) {
+    return missed(`${candidate} did not respond`);
+  }
+  const leader = status?.leader;
   if (!leader) {
     return reached('rejected');
   }
@@ -210,6 +226,10 @@ const rivalCandidates: HardCase = {
       return term > initial.term && others.length === 0;
     };
     await watch.until(haveCampaigned, 1.5 * watch.electionMs);
+    const leaderless = (await watch.statuses(candidates)).filter(({ leader }) => !leader);
+    if (watch.hasStatus && leaderless.length < candidates.length) {
+      return missed('they were not both seen to campaign');
+    }
     if ((await readTerms()).length > 1) {
       return missed('their terms differed');
     }
@@ -217,7 +237,7 @@ const rivalCandidates: HardCase = {
     await pause.heal();
     load.restrict(null);
     await watch.sleep(1);
-    return reached('the voters resumed');
+    return { kind: watch.knowsLeader ? 'reached' : 'raced', outcome: 'the voters resumed' };
   },
 };
 
@@ -230,6 +250,9 @@ const interruptedElection: HardCase = {
     const { nemesis, leader, followers, watch, random } = context;
     // An election is over before a poll can show it, unless it lacks a majority.
     const absent = watch.seesSteps ? [leader] : [leader, ...followers.slice(0, context.minorityCount)];
+    if (nemesis === 'kill' && !context.mayKillAll && absent.length + 1 === watch.nodes.length) {
+      return needsFullRestart;
+    }
     const candidacy = awaitCandidate(context, watch.except(...absent));
     const [candidate, outage] = await Promise.all([candidacy, context.disable(...absent)]);
     if (candidate === null) {

@@ -23,7 +23,7 @@ export interface HardCase {
 
 /**
  * - `reached`: the status or the clients have shown the situation.
- * - `raced`: they have, but chance decided which node acted first, so the case is repeated.
+ * - `raced`: they have, but chance decided which node led or acted first, so it is repeated.
  * - `missed`: the situation did not arise, and the case is retried.
  * - `unreachable`: a retry would miss it for the same reason.
  */
@@ -47,6 +47,8 @@ export interface CaseContext {
   readonly followers: readonly [string, ...string[]];
   /** The number of nodes that the cluster can do without. */
   readonly minorityCount: number;
+  /** Whether the system claims to survive a kill of all nodes at once. */
+  readonly mayKillAll: boolean;
   readonly random: Random;
   readonly watch: ClusterWatch;
   readonly load: LoadControl;

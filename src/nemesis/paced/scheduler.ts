@@ -44,6 +44,7 @@ export interface PaceSettings {
   readonly endNs: number;
   /** The run may go on for this much longer, to finish its hard cases. */
   readonly maxExtensionMs: number;
+  readonly mayKillAll: boolean;
   /** The failover test has measured this, if the system states no election timeout. */
   readonly measuredFailoverMs: number | undefined;
   /** Undefined if the system does not state it. Its failovers are then measured. */
@@ -287,6 +288,7 @@ export class PacedScheduler implements RunningNemesis {
       initial,
       followers: [present(first, 'a follower'), ...others],
       minorityCount: Math.floor((watch.nodes.length - 1) / 2),
+      mayKillAll: this.#settings.mayKillAll,
       random,
       watch,
       load: present(this.#ports.load, 'hard cases require control of the load'),
