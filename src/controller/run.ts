@@ -44,7 +44,7 @@ export async function executeRun(context: RunContext): Promise<void> {
       const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
       const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));
       const wasShutDown = isComplete && (await shutDownGracefully(run));
-      const hasRestarted = isComplete && hasEnded && (await restartAndReadAgain(run));
+      const hasRestarted = isComplete && hasEnded && (await restartAndReadAgain(run, { wasShutDown }));
       // A clean exit may have flushed what a kill would lose, so the kill needs new writes.
       if (wasShutDown && hasRestarted && (await closeAndReadAgain(run, recoveredNodes, 'complete'))) {
         await restartAndReadAgain(run);

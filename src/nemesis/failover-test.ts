@@ -14,7 +14,7 @@ import { servingNodes } from '../cluster/cluster.ts';
 import { findLeader } from '../cluster/status.ts';
 import { injectAndHeal, leaderTimeoutMs, queryLeader } from './inject.ts';
 import type { Fault } from './nemesis.ts';
-import { fewWrites } from './paced/hard-case.ts';
+import { fewWrites } from './paced/cluster-watch.ts';
 import type { FaultDeps, ScheduledNemesis, ServiceMonitor } from './ports.ts';
 import { chooseQuorumPreserving, minGapMs, Rounds } from './rounds.ts';
 import { Waits } from './waits.ts';

@@ -8,7 +8,7 @@ import { beginEvent, endEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
 
 const writeCount = 5;
-/** A light or read-only load may never get to that many writes. */
+/** A read-only load may never get to that many writes. */
 const writeTimeoutMs = 3000;
 const pollMs = 2;
 
@@ -22,7 +22,7 @@ export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], fi
 
   const goal = writes.acknowledgedWrites() + writeCount;
   const hasWritten = async () => writes.acknowledgedWrites() >= goal || null;
-  clients.resume({ nodes, pace: 'ordinary', batchSize: 1 });
+  clients.resume({ nodes, pace: 'eager', batchSize: 1 });
   await pollUntil(cluster.clock, pollMs, run.machine.deadline(writeTimeoutMs), hasWritten);
   // No fault would excuse the failure of an operation in flight.
   await clients.stop();

@@ -89,7 +89,7 @@ function isDamaged({ cluster }: Run, node: string): boolean {
  * hides what is wrong with its files. Dependencies keep running: a service need not start without
  * its database. Resolves to whether all nodes were restarted and read.
  */
-export async function restartAndReadAgain(run: Run): Promise<boolean> {
+export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}): Promise<boolean> {
   const { cluster, record } = run;
   const isWanted = run.options.finalRestart === 'all' && run.ending.kind !== 'reads' && !run.interrupt.requested;
   // A node whose files a fault has damaged may rightly refuse to start.
@@ -101,7 +101,7 @@ export async function restartAndReadAgain(run: Run): Promise<boolean> {
   const nodes = servingNodes(cluster);
   beginEvent(record, 'final-restart', nodes);
   const { finalPowerCut } = run.options;
-  await (finalPowerCut === undefined
+  await (finalPowerCut === undefined || wasShutDown
     ? Promise.all(nodes.map((node) => cluster.kill(node)))
     : cutPowerAfterWrites(run, nodes, finalPowerCut));
   await Promise.all(nodes.map((node) => cluster.restart(node)));

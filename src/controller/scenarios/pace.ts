@@ -23,6 +23,22 @@ export function playsHardCases(config: Pick<SystemConfig, 'system' | 'nodeCount'
   return hasSpareReplica(config) && specs.some(hasCases);
 }
 
+/** A nemesis that runs alone needs less than the default time limit for all of its shapes. */
+const minSoloMs = 20_000;
+
+/** Returns the fields of a spec by which a run without a time limit finishes its hard cases. */
+export function openEndOf(
+  config: Pick<SystemConfig, 'system' | 'nodeCount'>,
+  specs: readonly NemesisSpec[],
+  timeLimitMs: number | undefined,
+): { readonly finishesCases?: true; readonly timeLimitMs?: number } {
+  if (timeLimitMs !== undefined || !playsHardCases(config, specs)) {
+    return {};
+  }
+  const isSolo = specs.length === 1 && Object.keys(specs[0]!.options).length === 0;
+  return { finishesCases: true, ...(isSolo && { timeLimitMs: minSoloMs }) };
+}
+
 export function allowsHardCases(context: ScenarioContext): boolean {
   return setsPace(context, context.given.timeLimitMs) && caseNemeses(context).length > 0;
 }

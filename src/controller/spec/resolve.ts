@@ -23,7 +23,7 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { finalPowerCutOf, survivesFullRestart } from '../scenarios/allowed-faults.ts';
-import { playsHardCases } from '../scenarios/pace.ts';
+import { openEndOf } from '../scenarios/pace.ts';
 import { fallbackSlot, planAvailable, rotationOf, type Slot, slotOf } from '../scenarios/rotation.ts';
 import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
@@ -81,7 +81,8 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
 
   // How it is tested: the faults and the load.
   const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
-  const plan = chosenNemeses === undefined ? planAvailable(slotOfRun(request, context, seed), context, missing) : undefined;
+  const plan =
+    chosenNemeses === undefined ? planAvailable(slotOfRun(request, context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
@@ -112,8 +113,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
     ...finalPowerCutOf(context, nemeses),
     ...plain,
-    ...(values.timeLimitMs === undefined &&
-      playsHardCases({ system, nodeCount: nodes.length }, nemeses) && { finishesCases: true }),
+    ...openEndOf({ system, nodeCount: nodes.length }, nemeses, values.timeLimitMs),
     ...clientCounts(values, nodes.length, workload),
     opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
     recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaults?.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),

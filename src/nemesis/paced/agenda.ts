@@ -100,7 +100,7 @@ export class Agenda {
     return pass.queue[0]?.hardCase ?? null;
   }
 
-  /** `suspectCount` is the number of nodes that may have been the leader. Each gets its attempts. */
+  /** `suspectCount` is the number of nodes that may have been the leader. Each gets attempts. */
   recordResult(paced: PacedNemesis, { kind }: CaseResult, suspectCount: number): void {
     const { queue } = this.#passOf(paced);
     const entry = queue.shift()!;

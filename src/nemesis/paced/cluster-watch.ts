@@ -14,7 +14,9 @@ import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { DenseStepKind } from '../../system/observer.ts';
 import type { AcknowledgedWrite, FaultDeps, Write, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
-import { fewWrites } from './hard-case.ts';
+
+/** Of several writes in a row, the followers also learn that the first ones are committed. */
+export const fewWrites = 3;
 
 const statusTimeoutMs = 1000;
 /** The length of an election until one has been measured, and the least that counts then. */
@@ -107,7 +109,7 @@ export class ClusterWatch {
 
   /** Counts the writes since `sinceNs` that `node` has neither acknowledged nor refused. */
   openWrites(node: string, sinceNs: number): number {
-    // A write in flight is listed under the first node that was asked, which may have redirected it.
+    // A write in flight is listed under the first node that was asked, even after a redirect.
     const isRedirected = this.soleWriter() === node;
     return this.#writes.open().filter((write) => (isRedirected || write.node === node) && write.startNs >= sinceNs)
       .length;
@@ -223,7 +225,7 @@ export class ClusterWatch {
     const isFirstSample = this.#sample.length === 0;
     this.#sample = this.#writes.acknowledged().slice(-writesPerSample);
     if (isFirstSample && !this.knowsLeader) {
-      // In a system without a leader, the failover test has measured an ordinary gap between writes.
+      // If the system has no leader, the failover test has measured an ordinary gap between writes.
       this.#failoversMs = this.#failoversMs.filter((durationMs) => durationMs >= this.#stallMs());
     }
 

@@ -4,12 +4,12 @@
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
+import { fewWrites } from './cluster-watch.ts';
 import {
   type CaseContext,
   type CaseFault,
   type CaseResult,
   faultVerbs,
-  fewWrites,
   type HardCase,
   missed,
   noSuccessor,

@@ -68,6 +68,3 @@ export function missed(reason: string): CaseResult {
 
 export const noSuccessor = missed('no successor was elected');
 export const noWrites = missed('no write was acknowledged');
-
-/** Of several writes in a row, the followers also learn that the first ones are committed. */
-export const fewWrites = 3;

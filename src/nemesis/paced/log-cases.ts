@@ -2,17 +2,8 @@
 // are those of the Raft paper.
 
 import type { ReportedStatus } from '../../cluster/status.ts';
-import { logEndOf } from './cluster-watch.ts';
-import {
-  type CaseContext,
-  faultVerbs,
-  fewWrites,
-  type HardCase,
-  missed,
-  noSuccessor,
-  noWrites,
-  reached,
-} from './hard-case.ts';
+import { fewWrites, logEndOf } from './cluster-watch.ts';
+import { type CaseContext, faultVerbs, type HardCase, missed, noSuccessor, noWrites, reached } from './hard-case.ts';
 
 /** Of a bare majority, hardly any node has the latest commits, and all are needed for the next. */
 const bareMajority: HardCase = {

@@ -17,16 +17,8 @@ import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import { chooseQuorumPreserving } from '../rounds.ts';
 import { Waits } from '../waits.ts';
 import { Agenda, type PacedNemesis } from './agenda.ts';
-import { ClusterWatch } from './cluster-watch.ts';
-import {
-  type CaseContext,
-  type CaseFault,
-  type CaseNemesis,
-  faultVerbs,
-  fewWrites,
-  type HardCase,
-  missed,
-} from './hard-case.ts';
+import { ClusterWatch, fewWrites } from './cluster-watch.ts';
+import { type CaseContext, type CaseFault, type CaseNemesis, faultVerbs, type HardCase, missed } from './hard-case.ts';
 
 /** The time that a plain fault, a hard case, and any round with its recovery need, in elections. */
 const neededElections = { fault: 1.5, hardCase: 3, round: 4 };
