@@ -23,14 +23,17 @@ const everyTicketOnce = defineInvariant((calls) => {
 
   const miscounted = succeeded('count').flatMap((call) => {
     const count = call.output as number;
-    const lost = takes.find(({ output }) => (output as number) > count);
+    // The counter is read at rest, but the load resumes between the rounds of final reads.
+    const earlierCalls = new Set(calls.slice(0, calls.indexOf(call)));
+    const taken = takes.filter((take) => earlierCalls.has(take));
+    const lost = taken.find(({ output }) => (output as number) > count);
     if (lost !== undefined) {
       return [
         { kind: 'lost-ticket', sentence: `The counter has forgotten ticket ${lost.output}.`, calls: [lost, call] },
       ];
     }
-    const sentence = `Customers got only ${holders.size} of ${count} tickets.`;
-    return holders.size < count ? [{ kind: 'withheld-ticket', sentence, calls: [call] }] : [];
+    const sentence = `Customers got only ${taken.length} of ${count} tickets.`;
+    return taken.length < count ? [{ kind: 'withheld-ticket', sentence, calls: [call] }] : [];
   });
   return [...repeated, ...miscounted];
 });
