@@ -45,8 +45,9 @@ export function allowsHardCases(context: ScenarioContext): boolean {
 
 export function hardCases(turn: Turn): Plan {
   // A system that does not state its timeouts spends the first seconds on a measured failover.
-  const timeLimitMs = turn.system.tuning?.timing === undefined ? 30_000 : minPacedMs;
-  return { nemeses: caseNemeses(turn), timeLimitMs, rate: 50, concurrency: { perNode: 4 } };
+  const timeLimitMs = turn.system.tuning?.timing === undefined ? 40_000 : minPacedMs;
+  // Requests cost most of the time. With many clients, some are idle while others hang at a leader.
+  return { nemeses: caseNemeses(turn), timeLimitMs, rate: 25, concurrency: { perNode: 6 } };
 }
 
 function caseNemeses(context: ScenarioContext): readonly NemesisSpec[] {

@@ -145,6 +145,14 @@ export const scenarios: readonly Scenario[] = [
     plan: dense,
   },
   {
+    name: 'hard-cases',
+    summary: "Raft's hard cases, played with partitions, pauses and kills at the cluster's pace",
+    mode: 'swarm',
+    applies: allowsHardCases,
+    weight: 10,
+    plan: hardCases,
+  },
+  {
     name: 'short-faults',
     summary: 'many short faults of a few kinds, at random times',
     mode: 'swarm',
@@ -161,7 +169,7 @@ export const scenarios: readonly Scenario[] = [
     mode: 'swarm',
     needs: ['replicas', 'status'],
     applies: (context) => allows(context, 'network'),
-    weight: 10,
+    weight: 5,
     isDense: true,
     plan: stalledLinks,
   },
@@ -259,14 +267,6 @@ export const scenarios: readonly Scenario[] = [
     weight: 10,
     isDense: true,
     plan: longOutage,
-  },
-  {
-    name: 'hard-cases',
-    summary: "Raft's hard cases, played with partitions, pauses and kills at the cluster's pace",
-    mode: 'swarm',
-    applies: allowsHardCases,
-    weight: 2,
-    plan: hardCases,
   },
 
   // Swarms of services. Races are their most common bugs, and the cheapest to find.

@@ -56,17 +56,18 @@ export class Agenda {
   }
 
   /**
-   * Returns the nemeses that have yet to finish their first hard cases. A run of several nemeses is
-   * meant to be broad, so each of them is also owed a few plain faults.
+   * Returns the nemeses that have had no round, or have yet to finish their first hard cases. A run
+   * of several nemeses is meant to be broad, so after that each is owed a few plain faults.
    */
   get unfinished(): readonly PacedNemesis[] {
-    return this.#nemeses.filter((paced) => {
-      if (paced.schedule.cases.length === 0) {
-        return paced.roundCount < owedPlainFaults * turnCountOf(paced);
-      }
-      const { isFirst, queue, plainFaultsLeft } = this.#passOf(paced);
-      const owesPlainFaults = this.#nemeses.length > 1 && plainFaultsPerPass - plainFaultsLeft < owedPlainFaults;
-      return isFirst && (queue.length > 0 || owesPlainFaults);
+    const inFirstPass = this.#nemeses.filter((paced) => this.#passOf(paced).isFirst);
+    const urgent = inFirstPass.filter((paced) => paced.roundCount === 0 || this.#passOf(paced).queue.length > 0);
+    if (urgent.length > 0 || this.#nemeses.length === 1) {
+      return urgent;
+    }
+    return inFirstPass.filter((paced) => {
+      const owed = paced.nemesis.name === 'action' ? actionTurns : owedPlainFaults;
+      return plainFaultsPerPass - this.#passOf(paced).plainFaultsLeft < owed;
     });
   }
 
