@@ -25,6 +25,8 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     `disk:fault=rollback:at=${at * electionMs}ms:for=${duration * electionMs}ms`;
 
   return [
+    // The monitors see a mistake before clients do, so the cheaper dense runs find it sooner.
+    { name: 'hard-cases', weight: 2 },
     // Without snapshots, logs are repaired entry by entry.
     {
       name: 'log-repairs',

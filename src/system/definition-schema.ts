@@ -170,7 +170,7 @@ const tuning = objectOf<SystemTuning>({
 const scenario = objectOf<ScenarioDefinition>({
   name: simpleName,
   weight: v.message(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(1000)), 'an integer from 0 to 1000'),
-  faults: v.array(distinctNames, 'an array of arrays of nemeses'),
+  faults: v.optional(v.array(distinctNames, 'an array of arrays of nemeses')),
   options: v.optional(stringsByName),
   workload: v.optional(nonEmptyString),
   rate: v.optional(integerUpTo(100_000, '1 to 100000 operations per second')),

@@ -349,8 +349,9 @@ export interface ScenarioDefinition {
   /**
    * Each run gets one nemesis from each list, such as `[['kill', 'pause'], ['transfer']]`. Those
    * without `at` or `every` are dense. The system must survive them, whatever `survives` says.
+   * Omit this to change only the weight of the built-in scenario of this name.
    */
-  readonly faults: readonly (readonly string[])[];
+  readonly faults?: readonly (readonly string[])[];
   /** Values for the system's own options. */
   readonly options?: Readonly<Record<string, string>>;
   /** The name of a built-in workload. By default, each run draws one. */

@@ -21,6 +21,9 @@ export function systemScenarios({ system, options }: SystemConfig): readonly Sce
         remedy: 'Choose another name.',
       });
     }
+    if (definition.faults === undefined) {
+      return reweighted(definition, system.name);
+    }
     return {
       name,
       weight,
@@ -34,8 +37,21 @@ export function systemScenarios({ system, options }: SystemConfig): readonly Sce
   });
 }
 
+function reweighted({ name, weight, ...others }: ScenarioDefinition, systemName: string): Scenario {
+  const builtIn = findScenario(name);
+  if (builtIn === undefined || Object.values(others).some((value) => value !== undefined)) {
+    throw new UsageError('bad-system', `scenarios of ${systemName}: ${name} has no faults`, {
+      remedy: 'Add `faults`, or give only the name of a built-in scenario and its new weight.',
+    });
+  }
+  return { ...builtIn, weight };
+}
+
 /** Returns the alternatives that the cluster and the user allow, or null if a list has none. */
-function usableFaults({ faults }: ScenarioDefinition, context: ScenarioContext): (readonly NemesisSpec[])[] | null {
+function usableFaults(
+  { faults = [] }: ScenarioDefinition,
+  context: ScenarioContext,
+): (readonly NemesisSpec[])[] | null {
   const { nemeses, timeLimitMs } = context.given;
   const isUsable = (spec: NemesisSpec): boolean =>
     fitsCluster(context, spec) &&

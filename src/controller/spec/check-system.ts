@@ -101,7 +101,7 @@ function checkSurvives(spec: NemesisSpec, system: SystemDefinition, { nodes, opt
 }
 
 function checkScenario(
-  { faults, options = {}, workload }: ScenarioDefinition,
+  { faults = [], options = {}, workload }: ScenarioDefinition,
   system: SystemDefinition,
   run: RunContext,
 ): void {

@@ -17,6 +17,8 @@ import {
   reached,
 } from './hard-case.ts';
 
+const backlogWrites = 100;
+
 const needsFullRestart: CaseResult = {
   kind: 'unreachable',
   outcome: 'it kills all nodes, which needs --final-restart all',
@@ -50,6 +52,8 @@ const laggingCandidate: HardCase = {
       return raceVoters(context, candidate, voters, lag);
     }
 
+    // The winner will have forgotten its commit index, and need several messages for the backlog.
+    await watch.forWrites(backlogWrites, watch.except(candidate), watch.longFaultMs / 2);
     // A voter that has just started knows no leader, and waits a whole timeout before it campaigns.
     const [outage] = await Promise.all([context.disable(...voters), context.disable(leader)]);
     await lag.heal();
