@@ -13,9 +13,35 @@ const preVoteWindowNs = 100e6;
  * Chooses the steps that the explanation shows. It starts at the last leader election before the
  * anomaly. Earlier steps are included only if the anomaly is about them or they start a fault that
  * is still active. If there are too many steps, the most important ones are kept, with ties going
- * to the most recent.
+ * to the most recent. `violation` becomes the cause, unless a node's wrong step comes no later.
  */
-export function chooseSteps(allSteps: readonly ExplanationStep[], focus: AnomalyFocus): Explanation {
+export function chooseSteps(
+  allSteps: readonly ExplanationStep[],
+  focus: AnomalyFocus,
+  violation?: ExplanationStep,
+): Explanation {
+  const explanation = selectSteps(allSteps, focus);
+  const { cause } = explanation;
+  // A wrong response to a client is only a symptom.
+  if (
+    violation === undefined ||
+    (cause !== null && cause.operation === undefined && cause.timeNs <= violation.timeNs)
+  ) {
+    return explanation;
+  }
+  const steps = [...allSteps.filter(({ text }) => text !== violation.text), violation];
+  return selectSteps(
+    steps.sort((a, b) => a.timeNs - b.timeNs),
+    focus,
+    violation,
+  );
+}
+
+function selectSteps(
+  allSteps: readonly ExplanationStep[],
+  focus: AnomalyFocus,
+  knownCause?: ExplanationStep,
+): Explanation {
   const startNs = findStartNs(allSteps, focus);
   const activeFaults = activeFaultSteps(allSteps, startNs);
   const inRange = allSteps.filter(
@@ -27,7 +53,7 @@ export function chooseSteps(allSteps: readonly ExplanationStep[], focus: Anomaly
   const candidates = relevant.length <= maxSteps ? relevant : collapseRepeats(important);
 
   // The cause is always kept.
-  const cause = findCause(candidates, focus) ?? null;
+  const cause = knownCause ?? findCause(candidates, focus) ?? null;
   const rank = (step: ExplanationStep): number => (step === cause ? 0 : step.priority);
   const bestFirst = candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs);
   const chosen = new Set(bestFirst.slice(0, maxSteps));

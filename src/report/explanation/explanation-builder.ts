@@ -22,6 +22,7 @@ import { logPositionOf } from '../anomaly-descriptions.ts';
 import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
 import { maxValueLength, requestStep, responseStep } from './operations.ts';
+import { violationStep } from './violation-step.ts';
 
 /**
  * How many of a node's last received messages the explanation shows before a crash. One of them is
@@ -42,7 +43,6 @@ export class ExplanationBuilder {
   readonly #activeFaults = new Map<number, FaultRecord>();
   /** The time of each crash that no sign of life has followed, by node. */
   readonly #crashedNs = new Map<string, number>();
-  readonly #roles = new Map<string, NodeRole['role']>();
   #nowNs = 0;
   #isPastAnomaly = false;
   #hasTraceGap = false;
@@ -158,7 +158,6 @@ export class ExplanationBuilder {
     const { node, role } = reported;
     const step = { timeNs, kind: 'event', nodes: [node] } as const;
     const text = `${node} reports that it is ${describeRole(reported)}`;
-    this.#roles.set(node, role);
     if (role === 'silent') {
       this.#addStep({ ...step, text: `${node} does not answer status requests`, priority: 3 });
     } else if (role === 'leader') {
@@ -209,9 +208,7 @@ export class ExplanationBuilder {
   reachAnomaly(): void {
     const { rule, untilNs } = this.#focus;
     if (rule !== null) {
-      const text = `Raft invariant violated: ${rule.sentence}`;
-      const nodes = rule.nodes.slice(0, 1);
-      this.#addStep({ timeNs: untilNs, kind: 'event', nodes, text, priority: 1, isCited: true, isViolation: true });
+      this.#addStep(violationStep(rule, untilNs));
     }
     this.#isPastAnomaly = true;
   }
@@ -238,8 +235,8 @@ export class ExplanationBuilder {
   }
 
   /**
-   * Describes the read that the checker proved stale, with its node's role and faults. Returns an
-   * empty string for any other operation.
+   * Describes the read that the checker proved stale, with its node's faults. Its polled role may
+   * be out of date, and is left out. Returns an empty string for any other operation.
    */
   #describeStaleRead(pair: Pair, response: ExplanationStep): string {
     const { anomaly } = this.#focus;
@@ -254,10 +251,6 @@ export class ExplanationBuilder {
     const [node = ''] = response.nodes;
     const problem = reached === null ? 'that value had been replaced' : `it had already reached ${reached}`;
     const clauses = [`, although ${problem}`];
-    const role = this.#roles.get(node) ?? 'silent';
-    if (role !== 'silent') {
-      clauses.push(`${node} last reported that it is ${role}${role === 'leader' ? '' : ', not leader'}`);
-    }
     const faults = [...this.#activeFaults].filter(([, { hit }]) => hit?.includes(node));
     if (faults.length > 0) {
       const names = faults.map(([index, { nemesis }]) => `${faultId(index)} (${nemesis})`);

@@ -22,6 +22,7 @@ import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
 import { StepSampler } from './run-steps.ts';
 import { stallStep } from './stall-step.ts';
+import { earliestViolationStep } from './violation-step.ts';
 
 const maxExplanations = 3;
 /** An upper bound on the clock skew between real nodes, in nanoseconds. */
@@ -81,11 +82,12 @@ export async function readDiagram(
 
   sampler.add(wholeRun.finish({ isComplete }));
   sampler.addOperations(pairs);
-  const explanations = explained.map((feed) => {
+  const explanations = explained.map((feed, index) => {
     const { focus, builder } = feed;
-    const explanation = chooseSteps(feed.finish({ isComplete }), focus);
+    const violation = index === 0 ? earliestViolationStep(operations) : undefined;
+    const explanation = chooseSteps(feed.finish({ isComplete }), focus, violation);
     const step = focus.stall && stallStep(focus.stall, operations, builder.describeStall());
-    return step ? withStallCause(explanation, step) : explanation;
+    return step && violation === undefined ? withStallCause(explanation, step) : explanation;
   });
   // The whole run gets the room in the page that the explanations leave.
   const explanationBytes = Buffer.byteLength(JSON.stringify(explanations));
