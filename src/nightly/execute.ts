@@ -171,7 +171,7 @@ async function runBatch(execution: NightlyExecution, batch: Batch): Promise<Batc
   const options = {
     ...test.options,
     ...(test.workload === null && turn && { workload: turn.workload }),
-    ...(needsTimeLimit && { timeLimit: turn.durationMs / 1000 }),
+    ...(needsTimeLimit && { timeLimit: turn.timeLimitMs / 1000 }),
     seed: firstSeed,
     // A known failure is repeated as its command says, and not as a turn in a series.
     ...(test.seed === undefined && { seeds: runs }),

@@ -16,7 +16,9 @@ export interface Turn extends TurnName {
   readonly durationMs: number;
   /** A run that goes on until its hard cases are reached may take this much longer. */
   readonly maxExtensionMs: number;
-  /** Whether `durationMs` replaces the scenario's time limit. */
+  /** A run gets this time limit if it is shortened, or has no time for its extension. */
+  readonly timeLimitMs: number;
+  /** Whether `timeLimitMs` replaces the scenario's time limit. */
   readonly isShortened: boolean;
 }
 
@@ -56,7 +58,7 @@ export function orderTurns({ request, workloads, hasSwarm, recentRuns }: TurnReq
   const specs = scenarioSpecs(request);
   const pairs = specs.flatMap((spec) => {
     const { scenario = null, seed, timeLimitMs, quietTimeMs = 0 } = spec;
-    const times = { durationMs: timeLimitMs + quietTimeMs, maxExtensionMs: maxLoadMs(spec) - timeLimitMs };
+    const times = { timeLimitMs, durationMs: timeLimitMs + quietTimeMs, maxExtensionMs: maxLoadMs(spec) - timeLimitMs };
     return workloads.map((workload) => ({ workload, scenario, slot: seed, ...times, isShortened: false }));
   });
   const runs = new Map(pairs.map((pair) => [pair, recentRuns(pair)]));
@@ -115,9 +117,9 @@ function takeLeastRun(pairs: readonly Turn[], runs: Map<Turn, number>, count = p
 function shorten(turns: readonly Turn[], totalMs: number): readonly Turn[] {
   const shareMs = 1000 * Math.floor(totalMs / turns.length / 1000) - clusterOverheadMs;
   const durationMs = Math.max(minShortenedMs, shareMs);
-  return turns.map((turn) =>
-    turn.durationMs + turn.maxExtensionMs > durationMs
-      ? { ...turn, durationMs: Math.min(turn.durationMs, durationMs), isShortened: true }
-      : turn,
-  );
+  return turns.map((turn) => {
+    const timeLimitMs = Math.min(turn.durationMs, durationMs);
+    const fits = turn.durationMs + turn.maxExtensionMs <= durationMs;
+    return fits ? turn : { ...turn, timeLimitMs, durationMs: timeLimitMs, isShortened: true };
+  });
 }

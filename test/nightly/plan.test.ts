@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { loadRequest } from '../../src/api/run.ts';
+import { Interrupt } from '../../src/base/interrupt.ts';
 import { parseOptions } from '../../src/base/options.ts';
 import { resolveSpec } from '../../src/controller/spec/resolve.ts';
 import { type RunOptions, runOptions } from '../../src/controller/spec/run-options.ts';
-import { estimateDurationMs } from '../../src/nightly/execute.ts';
+import { estimateDurationMs, executeSchedule } from '../../src/nightly/execute.ts';
 import type { PastNightly } from '../../src/nightly/nightly-record.ts';
 import { expandTests } from '../../src/nightly/plan.ts';
 import { type Batch, BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
@@ -40,6 +41,29 @@ function schedule(tests: readonly TestCase[], minutes: number): readonly Batch[]
 function plannedOf([test]: readonly TestCase[], kind: string): Set<string> {
   return new Set(test?.planned?.filter((situation) => situation.kind === kind).map(({ name }) => name));
 }
+
+it.each([
+  { leftS: 600, quietTime: 0, timeLimit: undefined },
+  { leftS: 120, quietTime: 0, timeLimit: 30 },
+  { leftS: 120, quietTime: 20, timeLimit: 30 },
+])('limits a run only if its hard cases could pass the deadline: %j', async ({ leftS, quietTime, timeLimit }) => {
+  const tests = await plan({ ...etcd, workload: 'register', nemesis: 'partition,kill', quietTime });
+  const limits: unknown[] = [];
+  await executeSchedule({
+    scheduler: new BatchScheduler(tests, 7, 1, { number: 1, count: 1 }),
+    folder: 'nightly',
+    deadlineMs: Date.now() + leftS * 1000,
+    parallel: 1,
+    interrupt: new Interrupt(),
+    execute: async (options) => {
+      limits.push(options.timeLimit);
+      return { valid: true };
+    },
+    investigate: async (record) => record,
+    onBatch: () => undefined,
+  });
+  expect(limits).toEqual([timeLimit]);
+});
 
 describe('the default plan', () => {
   it('has one test for each backend', async () => {
