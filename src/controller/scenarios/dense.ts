@@ -144,7 +144,7 @@ function candidates(context: ScenarioContext, kinds: readonly string[]): readonl
  * Whether a spec lets only some nodes crash, as `kill:target=one` does. Dense faults overlap and
  * leave no time to catch up, so they would erase every copy of a system that lives in memory.
  */
-function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {
+export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {
   return (name === 'kill' || name === 'power') && target !== 'all';
 }
 

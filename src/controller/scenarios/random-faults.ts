@@ -5,7 +5,8 @@ import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../
 import type { SystemDefinition } from '../../system/definition.ts';
 import { kindOf } from '../../system/kind.ts';
 import { allowedFaults, withNemesisOptions } from './allowed-faults.ts';
-import { machineCountOf, type Plan, type Turn } from './scenario.ts';
+import { isLimitedCrash } from './dense.ts';
+import { hasSpareReplica, machineCountOf, type Plan, type Turn } from './scenario.ts';
 
 export function mixed(turn: Turn): Plan {
   const { timeLimitMs = 10_000 } = turn.given;
@@ -40,7 +41,10 @@ export function drawRate(random: Random, { program }: SystemDefinition): number 
 export function overlappingFaults(turn: Turn, timeLimitMs: number): readonly NemesisSpec[] {
   const candidates = shuffledFaults(turn);
   const count = Math.max(1, candidates.filter(() => turn.random.integer(1, 3) === 1).length);
-  const chosen = candidates.slice(0, toleratesNoFailure(turn) ? Math.min(2, count) : count);
+  const drawn = candidates.slice(0, toleratesNoFailure(turn) ? Math.min(2, count) : count);
+  // Most runs of a replicated system cannot use a limited crash. If the user named one, these must.
+  const owed = turn.given.nemeses !== undefined && hasSpareReplica(turn) ? candidates.filter(isLimitedCrash) : [];
+  const chosen = [...new Set([...drawn, ...owed])];
 
   // A system that does not state its timeouts may take a second or more to elect a leader. Under
   // frequent faults it would never serve clients.
