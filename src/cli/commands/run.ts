@@ -49,7 +49,11 @@ export function configure(command: Command, exit: Exit): void {
  */
 function addCrashPointsCommand(command: Command, exit: Exit): void {
   const { nemeses: _, timeLimitMs, ...commonOptions } = runOptions;
-  const timeLimit = { ...timeLimitMs, defaultDescription: `${secondsPerPoint} for each point` };
+  const timeLimit = {
+    ...timeLimitMs,
+    description: 'how long clients and power cuts may run',
+    defaultDescription: `${secondsPerPoint} for each point`,
+  };
 
   const crashPoints = command.command('crash-points');
   addOptions(crashPoints, { ...commonOptions, timeLimit, ...runsDirOption })
