@@ -34,7 +34,15 @@ it('accepts a context with slashes', () => {
 
 it('leaves the faults that Kubernetes lacks out of the defaults', async () => {
   const { nemeses } = resolveSpec({ backend: 'docker', kubernetes: 'test/shop', system: await loadSystem() }, 1);
-  expect(nemeses.map(({ name }) => name)).toEqual(['partition', 'kill', 'pause', 'membership', 'transfer']);
+  expect(nemeses.map(({ name }) => name)).toEqual([
+    'partition',
+    'kill',
+    'pause',
+    'membership',
+    'transfer',
+    'network',
+    'restart',
+  ]);
 });
 
 it('gives a nightly run on Kubernetes only the faults that exist there', async () => {

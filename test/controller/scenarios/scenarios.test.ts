@@ -88,6 +88,19 @@ describe("a system's own scenario", () => {
     expect(namesIn({ system: systemOf({ name: 'calm', weight: 0, faults: [] }) })).not.toContain('calm');
   });
 
+  it('changes only the weight of the built-in one if it has no faults', () => {
+    const specs = swarmOf({ system: systemOf({ name: 'calm', weight: 7 }) });
+    const calm = specs.filter(({ scenario }) => scenario === 'calm');
+    expect(calm.map(({ nemeses }) => nemeses.length)).toEqual([1, 1, 1, 1, 1, 1, 1]);
+  });
+
+  it.each([
+    { name: 'unknown', weight: 1 },
+    { name: 'calm', weight: 1, rate: 5 },
+  ])('is refused as %j, which is more than a new weight', (scenario) => {
+    expect(() => namesIn({ system: systemOf(scenario) })).toThrow(`${scenario.name} has no faults`);
+  });
+
   it.each([
     [{ name: 'mixed' }, 'mixed cannot be replaced'],
     [{ faults: [['kil']] }, '"kil"'],

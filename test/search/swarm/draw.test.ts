@@ -67,7 +67,7 @@ it('draws only workloads and faults that a user-defined system supports', () => 
     const options = drawnSpecOf({ backend: 'sim', system: { module: './store.ts', definition } }, seed);
     expect([options.system.timing, options.system.options]).toEqual([null, {}]);
     expect(['register', 'session-guarantees']).toContain(options.workload.name);
-    expect(nemesesIn(options).filter((spec) => !/^(partition|kill:target=one):/.test(spec))).toEqual([]);
+    expect(nemesesIn(options).filter((spec) => !/^(partition|kill:target=one)(:|$)/.test(spec))).toEqual([]);
   }
 });
 
