@@ -99,6 +99,9 @@ export const hardCase = v.object({
 });
 export type HardCaseValue = ValueOf<typeof hardCase>;
 
+/** A hard case has this outcome if the run had no time to finish it. */
+export const outOfTime = 'the run ended first';
+
 /** A `RuleViolation`, which `checker/protocol.ts` describes with the names of the rules. */
 export const brokenRule = v.object({
   rule: v.string(),

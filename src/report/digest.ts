@@ -10,6 +10,7 @@ import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-res
 import { checkedTraces } from '../checker/protocol.ts';
 import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
+import { outOfTime } from '../history/event-values.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -165,12 +166,15 @@ function countDeposedReads(operations: readonly Operation[]): number {
   return count;
 }
 
-/** Gives the reason of each case's last attempt. Cases with the same reason share a line. */
+/** Gives the reason of each case's last whole attempt. Cases with the same reason share a line. */
 function describeMissedCases({ hardCases = [] }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
-  const reasons = new Map(
-    hardCases.filter(({ name }) => !reached.has(name)).map(({ name, outcome }) => [name, outcome]),
-  );
+  const reasons = new Map<string, string>();
+  for (const { name, outcome } of hardCases) {
+    if (!reached.has(name) && (outcome !== outOfTime || !reasons.has(name))) {
+      reasons.set(name, outcome);
+    }
+  }
   return [...new Set(reasons.values())].map((reason) => {
     const names = [...reasons.keys()].filter((name) => reasons.get(name) === reason);
     const isAll = reached.size === 0 && names.length === reasons.size && names.length > 1;

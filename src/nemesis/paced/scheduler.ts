@@ -9,6 +9,7 @@ import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
+import { outOfTime } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { split } from '../faults/partition-shapes.ts';
 import { healFault, injectFault, queryLeader } from '../inject.ts';
@@ -29,7 +30,7 @@ const overtimeFaultMs = 1000;
 /** A cluster that misses so many recoveries in a row is left to the checks. */
 const maxFailedRecoveries = 2;
 
-const endedFirst = missed('the run ended first');
+const endedFirst = missed(outOfTime);
 
 export interface PaceSettings {
   readonly random: Random;

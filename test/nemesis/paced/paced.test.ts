@@ -11,6 +11,7 @@ import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
 import { raft } from '../../../src/node/raft.ts';
 import { toScriptedRun } from '../../../src/search/shrink/reductions.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
+import { runInProcess, withDirectory } from '../../cli/command-line.ts';
 import { nemesesIn, requestOf, specOf, type TestRequest } from '../../support/spec.ts';
 
 const light = { backend: 'sim', timeLimitMs: 10_000, rate: 40, systemOptions: { 'snapshot-every': '20' } } as const;
@@ -116,6 +117,14 @@ it('keeps to a time limit, and names the cases for which it left no time', async
   expect(faults.at(-1)!.stopTime).toBeLessThan(11e9);
   expect(new Set(attempts.map(({ name }) => name)).size).toBe(7);
   expect(attempts.at(-1)).toMatchObject({ reached: false, outcome: 'the run ended first', faults: [] });
+});
+
+it('counts each case once in the verdict, and says why one was missed', async () => {
+  const args = `run --backend sim --seed 1 --nodes 3 --rate 40 --time-limit 10 --option snapshot-every=never
+    --nemesis partition:case=deposed-leader+interrupted-catch-up --runs-dir`;
+  const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
+  expect(stdout).toMatch(/^VALID.* 1 of 2 hard cases/);
+  expect(stdout.match(/missed: .*/g)).toEqual([expect.stringMatching(/: +interrupted-catch-up: .*took no snapshot/)]);
 });
 
 it('refuses a case that needs partitions in a run without them', () => {
