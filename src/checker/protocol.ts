@@ -168,7 +168,8 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
   }
 
   const reasons = [describeStatusRules(history), traces && describeTraces(traces)].filter(Boolean);
-  return { valid: true, reason: reasons.join('; ') || 'no node violated a Raft safety invariant', anomalies };
+  const reason = reasons.join('; ') || 'no node violated a Raft safety invariant';
+  return { valid: true, reason, anomalies, hasCaveat: Boolean(traces?.incomplete.length) || undefined };
 }
 
 /** `missingEvents` lists for each rule the events that it needs and the traces lack. */

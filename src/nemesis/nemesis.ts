@@ -209,8 +209,8 @@ export interface NemesisKind {
   injectsFaults?(options: Readonly<Record<string, string>>): boolean;
   /** Further features that it needs, and a machine may lack. */
   features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
-  /** Whether the nemesis may erase a node's data, so that the node rightly forgets its term. */
-  readonly wipesNodes?: true;
+  /** Whether its faults may change the cluster's members. */
+  readonly changesMembers?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;
   /**

@@ -139,9 +139,14 @@ export function hasSchedule({ options }: NemesisSpec): boolean {
   return ['every', 'for', 'at', 'case'].some((name) => name in options);
 }
 
-/** Whether a nemesis may erase a node's data. A user-defined one may do anything. */
-export function mayWipeNodes({ name }: NemesisSpec): boolean {
-  return isModule(name) || nemesisKinds.some((kind) => kind.name === name && kind.wipesNodes);
+/** Whether a nemesis may erase a node's data. `membership` needs `removeMember` for that. */
+export function mayWipeNodes(spec: NemesisSpec, { hasRemoveMember }: { hasRemoveMember: boolean }): boolean {
+  return isModule(spec.name) || (hasRemoveMember && mayChangeMembers(spec));
+}
+
+/** Whether a nemesis may change the members. A user-defined one may do anything. */
+export function mayChangeMembers({ name }: NemesisSpec): boolean {
+  return isModule(name) || nemesisKinds.some((kind) => kind.name === name && kind.changesMembers);
 }
 
 /** Whether the cluster supports this nemesis. */

@@ -86,6 +86,15 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
+  /** Forgets the votes of a node whose data a fault has destroyed. */
+  forgetVotes(node: string): void {
+    for (const key of this.#votes.keys()) {
+      if (key.startsWith(`${node} `)) {
+        this.#votes.delete(key);
+      }
+    }
+  }
+
   /** Records a new leader. It must be the term's only one, and have the last committed entry. */
   recordElection(node: string, term: number, log: LogView): void {
     this.recordLeader(node, term);

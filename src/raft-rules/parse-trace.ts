@@ -71,7 +71,8 @@ function isTraceEvent(value: unknown): value is TraceEvent {
 }
 
 const number = v.custom<number>(isNumber);
-const members = v.array(v.object({ id: v.string(), role: v.string() }));
+const memberRole = v.picklist(['voter', 'learner', 'incoming', 'outgoing', 'demoted']);
+const members = v.array(v.object({ id: v.string(), role: memberRole }));
 const logEntry = v.object({ term: number, summary: v.string(), members: v.optional(members) });
 
 /** The fields of other events. Traces are long, and `v.variant` would try them one by one. */

@@ -38,7 +38,7 @@ const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
 };
 
 /** Reads traces in the format of docs/reference/raft-traces.md. */
-export const foreignTraceObserver: TraceObserver = {
+export const raftTraceObserver: TraceObserver = {
   parse: parseTraceLine,
   check: (onViolation, context) => new TraceMonitor(onViolation, context),
   summarize: (node) => new TraceCollector(node),
@@ -53,7 +53,7 @@ export function completeTraceObserver(
   minElectionTimeoutMs: (options: SystemOptions) => number = () => 0,
 ): TraceObserver {
   return {
-    ...foreignTraceObserver,
+    ...raftTraceObserver,
     explain: (focus, nodes, isExact, emit, options) =>
       new RaftExplainer(new ClusterView(nodes, { isExact }), minElectionTimeoutMs(options), focus, emit),
   };

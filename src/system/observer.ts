@@ -221,8 +221,10 @@ export interface TraceObserver {
 export interface TraceContext {
   /** The names of all nodes. */
   readonly nodes: readonly string[];
-  /** Whether a fault may change the members, or wipe a node. */
-  readonly mayReplaceNodes: boolean;
+  /** Whether a fault may change the members. */
+  readonly mayChangeMembers: boolean;
+  /** Whether a user-defined nemesis may wipe a node, of which the harness would not know. */
+  readonly mayWipeNodes: boolean;
   /** The nodes whose files a fault may have damaged. */
   readonly damagedNodes: ReadonlySet<string>;
 }

@@ -3,7 +3,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { CheckedTraces } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
-import { mayWipeNodes } from '../../nemesis/spec.ts';
+import { mayChangeMembers, mayWipeNodes } from '../../nemesis/spec.ts';
 import type { SystemObserver } from '../../system/observer.ts';
 import { traceObserverOf } from '../spec/definitions.ts';
 import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-traces.ts';
@@ -44,8 +44,14 @@ export async function recordRuleViolations(
   let timeNs = 0;
   const onViolation = (violation: RuleViolation) =>
     getOrCreate(firstByRule, violation.rule, () => ({ timeNs, ...violation }));
-  const mayReplaceNodes = test.options.nemeses.some(mayWipeNodes);
-  const monitor = observer.check(onViolation, { nodes: test.options.nodes, mayReplaceNodes, damagedNodes });
+  const { nemeses } = test.options;
+  const monitor = observer.check(onViolation, {
+    nodes: test.options.nodes,
+    mayChangeMembers: nemeses.some(mayChangeMembers),
+    // `defineSystem` refuses `removeMember` in a system with traces.
+    mayWipeNodes: nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember: false })),
+    damagedNodes,
+  });
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
     lines++;
     timeNs = next.timeNs;

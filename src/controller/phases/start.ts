@@ -114,7 +114,9 @@ export function startMonitors(run: Run): void {
 
 function createStatusRules(run: Run): StatusRules {
   const { system, nemeses } = run.options;
-  const keepsData = maySurvive(run.cluster.system, system.options, 'kill') && !nemeses.some(mayWipeNodes);
+  const hasRemoveMember = run.cluster.system.actions?.removeMember !== undefined;
+  const mayWipe = nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember }));
+  const keepsData = maySurvive(run.cluster.system, system.options, 'kill') && !mayWipe;
   const keepsTerms = () => keepsData && run.damagedNodes.size === 0;
   return new StatusRules((violation) => recordViolation(run, violation), keepsTerms);
 }

@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { raft } from '../../node/raft.ts';
-import { completeTraceObserver, foreignTraceObserver } from '../../raft-rules/raft-traces.ts';
+import { completeTraceObserver, raftTraceObserver } from '../../raft-rules/raft-traces.ts';
 import { trafficObserver } from '../../simulator/tracing/traffic-explainer.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../../system/observer.ts';
@@ -75,7 +75,7 @@ export function workloadOf({ workload: { name, module } }: RunSpec, { workload }
 export function traceObserverOf(spec: RunSpec, loaded: SystemObserver | undefined): TraceObserver | undefined {
   const observer = loaded ?? findSystem(spec)?.observer;
   if (observer?.traceFile !== undefined) {
-    return observer.traces ?? (observer.traceFile.isComplete ? completeTraceObserver() : foreignTraceObserver);
+    return observer.traces ?? (observer.traceFile.isComplete ? completeTraceObserver() : raftTraceObserver);
   }
   return observer?.traces ?? (spec.backend === 'sim' ? trafficObserver : undefined);
 }

@@ -89,7 +89,7 @@ export const membership: NemesisKind = {
     };
   },
   needsMultipleNodes: true,
-  wipesNodes: true,
+  changesMembers: true,
   features: ({ shape }) => (shape === 'absent' ? ['packet-filter'] : []),
   missingField: ({ actions }) =>
     actions?.changeMembers || actions?.removeMember ? null : 'actions.changeMembers or actions.removeMember',

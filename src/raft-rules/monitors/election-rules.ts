@@ -138,7 +138,8 @@ export class ElectionRules {
   #onVote(candidate: string, term: number): void {
     const { name, log, cluster } = this.#node;
     if (this.#candidacyTerm === term) {
-      cluster.history.recordVote(name, name, term);
+      // Without `recovered` lines, a restart may have undone the node's vote for itself.
+      cluster.findings.report(checkSingleVote(name, term, candidate, name), 'recovered');
     }
     cluster.history.recordVote(name, candidate, term);
     this.#promise(term, candidate);

@@ -33,6 +33,10 @@ export class LogRules {
   #respondedTerm = 0;
   /** A snapshot that the node has installed since its last append. */
   #installed: SnapshotTrace | null = null;
+  /** The last entry in a snapshot that the node has taken itself since its start. */
+  #ownSnapshotIndex = 0;
+  /** The time of the last line that showed where the log ends. */
+  #confirmedNs = Number.NEGATIVE_INFINITY;
 
   constructor(node: TracedNode) {
     this.#node = node;
@@ -42,15 +46,17 @@ export class LogRules {
   onRestart({ term, index, terms, configurations }: RecoveredTrace): void {
     const node = this.#node;
     const log = TracedLog.recovered(terms, index, node.log);
-    // A log that starts after the old commit index comes from a leader's snapshot, which the node
-    // had stored but not yet installed. That snapshot legitimately replaces the log.
-    if (log.start <= node.commitIndex) {
+    // A log that starts after the old commit index and the node's own snapshot comes from a
+    // leader's snapshot, which was stored but not yet installed. It legitimately replaces the log.
+    if (log.start <= Math.max(node.commitIndex, this.#ownSnapshotIndex)) {
       this.#checkRecovered(log, term);
     }
     node.log = log;
     this.durableIndex = index;
     this.#storedIndex = 0;
     this.#countedIndex = 0;
+    this.#ownSnapshotIndex = 0;
+    this.#confirmedNs = node.cluster.findings.timeNs;
     this.#installed = null;
 
     for (const { index: entryIndex, members } of configurations) {
@@ -90,7 +96,11 @@ export class LogRules {
       this.onTruncate(installed.index);
       node.log = new TracedLog(installed.index, installed.term);
     }
-    node.cluster.findings.needsSnapshots ||= index > node.log.last + 1;
+    const { findings } = node.cluster;
+    if (index > node.log.last + 1) {
+      findings.notePossibleSnapshot(node.name, this.#confirmedNs);
+    }
+    this.#confirmedNs = findings.timeNs;
     return index === node.log.last + 1;
   }
 
@@ -131,7 +141,13 @@ export class LogRules {
 
     log.truncate(index);
     this.durableIndex = Math.min(this.durableIndex, index);
+    this.#releaseAfter(index);
+  }
+
+  /** The entries after `index` are being replaced, so a restart may find the old or the new. */
+  #releaseAfter(index: number): void {
     this.#storedIndex = Math.min(this.#storedIndex, index);
+    this.#acknowledged &&= { ...this.#acknowledged, match: Math.min(this.#acknowledged.match, index) };
   }
 
   onDurable(index: number): void {
@@ -150,11 +166,13 @@ export class LogRules {
     if (installed) {
       if (index >= log.start && log.termAt(index) !== term) {
         this.durableIndex = Math.min(this.durableIndex, index);
-        this.#storedIndex = Math.min(this.#storedIndex, node.commitIndex);
+        this.#releaseAfter(node.commitIndex);
       }
       log.installSnapshot(index, term);
       node.commitIndex = Math.max(node.commitIndex, index);
       this.#installed = snapshot;
+    } else {
+      this.#ownSnapshotIndex = Math.max(this.#ownSnapshotIndex, index);
     }
     cluster.history.recordSnapshot(name, index, term, members);
     if (position !== undefined) {

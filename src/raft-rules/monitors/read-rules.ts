@@ -30,10 +30,10 @@ export class ReadRules {
     this.#node = node;
   }
 
-  onReceive({ kind, from, requestId }: MessageTrace): void {
+  onReceive({ kind, from, term, requestId }: MessageTrace): void {
     if (kind === 'forward-read') {
       this.onStart(`${from} ${requestId}`);
-    } else if (!clientKinds.includes(kind)) {
+    } else if (!clientKinds.includes(kind) && term <= this.#node.term) {
       this.#answered.set(from, this.#asked.get(from) ?? 0);
     }
   }
@@ -67,6 +67,7 @@ export class ReadRules {
 
     // If the members have changed meanwhile, it is unknown whose majority was needed.
     if (!hasLease && read.members === members) {
+      cluster.findings.note('read without a lease');
       const responders = [...this.#answered].filter(([, count]) => count > read.sentCount).map(([peer]) => peer);
       cluster.findings.report(node.withAssumedMembers(checkReadQuorum(name, term, [name, ...responders], [members])));
     }

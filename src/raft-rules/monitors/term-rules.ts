@@ -94,7 +94,8 @@ export class TermRules {
     const { name, term, cluster } = this.#node;
     if (request.term > response.term) {
       cluster.findings.report(staleTermViolation(name, response.term, request.from, request));
-    } else {
+    } else if (response.kind === 'vote' || (response.index ?? 0) > 0) {
+      // Accepting no entry is no consent. That is how etcd tells a former leader of the new term.
       const violation = checkMessageIgnored(name, Math.max(term, response.term), request.from, request, true);
       cluster.findings.report(violation, 'recovered');
     }

@@ -7,7 +7,12 @@ import type { Verdict } from '../invariants.ts';
 import type { MessageTrace, TraceEvent } from '../trace.ts';
 
 /** An event, a direction with a kind of message, or a field that only some systems trace. */
-type Evidence = TraceEvent['event'] | `${MessageTrace['event']} ${string}` | 'position' | 'configuration entry';
+type Evidence =
+  | TraceEvent['event']
+  | `${MessageTrace['event']} ${string}`
+  | 'position'
+  | 'configuration entry'
+  | 'read without a lease';
 
 /** These events show a node's log. */
 const logEvents: readonly Evidence[] = ['recovered', 'role', 'append'];
@@ -31,7 +36,7 @@ const requiredEvents = new Map<ProtocolRule, readonly Evidence[]>([
   ['snapshot', [...logEvents, 'commit', 'snapshot']],
   ['one-change', [...logEvents, 'commit', 'members', 'receive append-accepted', 'configuration entry']],
   ['fresh-read', [...logEvents, 'commit', 'read']],
-  ['current-leader', ['role', 'members', 'send', 'receive', 'read']],
+  ['current-leader', ['role', 'members', 'send', 'receive', 'read', 'read without a lease']],
   ['same-delivery', ['recovered', 'position']],
 ]);
 
@@ -42,8 +47,8 @@ const optionalFeatures: readonly Evidence[] = ['snapshot', 'configuration entry'
 export class TraceFindings {
   /** The time of the line that is being checked. */
   timeNs = 0;
-  /** Whether some node may have installed a snapshot, without which its log cannot be followed. */
-  needsSnapshots = false;
+  /** By node, the time from which its log cannot be followed without `snapshot` lines. */
+  readonly #snapshotTimesNs = new Map<string, number>();
   readonly #seen = new Set<Evidence>();
   readonly #held = new Map<string, { readonly violation: RuleViolation; readonly needs: readonly Evidence[] }>();
 
@@ -51,13 +56,20 @@ export class TraceFindings {
     this.#seen.add(evidence);
   }
 
-  noteMessage({ event, kind, granted, index }: MessageTrace): void {
+  noteMessage({ event, kind, granted, index, to }: MessageTrace): void {
     // A message without its decisive field can be drawn, but decides nothing.
     const isComplete = kind === 'vote' ? typeof granted === 'boolean' : index !== null || kind === 'request-vote';
     if (isComplete) {
       this.note(`${event} ${kind}`);
     }
-    this.needsSnapshots ||= kind === 'install-snapshot';
+    if (kind === 'install-snapshot') {
+      this.notePossibleSnapshot(to, this.timeNs);
+    }
+  }
+
+  /** Notes that a node may have installed a snapshot at `sinceNs` or later. */
+  notePossibleSnapshot(node: string, sinceNs: number): void {
+    this.#snapshotTimesNs.set(node, Math.min(sinceNs, this.#snapshotTimesNs.get(node) ?? sinceNs));
   }
 
   /** `needs` are the events that this violation relies on, besides those of its rule. */
@@ -65,7 +77,7 @@ export class TraceFindings {
     if (violation === null) {
       return;
     }
-    const key = `${violation.rule} ${needs}`;
+    const key = `${violation.rule} ${violation.nodes} ${needs}`;
     if (!this.#held.has(key)) {
       const allNeeds = [...(requiredEvents.get(violation.rule) ?? []), ...needs];
       this.#held.set(key, { violation: { timeNs: this.timeNs, ...violation }, needs: allNeeds });
@@ -75,7 +87,7 @@ export class TraceFindings {
   /** Returns the first proven violation of each rule, in order of time. */
   violations(): RuleViolation[] {
     return [...this.#held.values()]
-      .filter(({ needs }) => this.#missing(needs).length === 0)
+      .filter(({ violation, needs }) => this.#missing(needs, this.#mayFollowSnapshot(violation)).length === 0)
       .map(({ violation }) => violation)
       .sort((a, b) => (a.timeNs ?? 0) - (b.timeNs ?? 0))
       .filter(({ rule }, index, all) => all.findIndex((other) => other.rule === rule) === index);
@@ -86,11 +98,15 @@ export class TraceFindings {
     const isInapplicable = (need: Evidence) =>
       !this.#seen.has(need) && (optionalFeatures.includes(need) || (isSingleNode && /^(send|receive)/.test(need)));
     const applicable = [...requiredEvents].filter(([, needs]) => !needs.some(isInapplicable));
-    return new Map(applicable.map(([rule, needs]) => [rule, this.#missing(needs)]));
+    return new Map(applicable.map(([rule, needs]) => [rule, this.#missing(needs, this.#snapshotTimesNs.size > 0)]));
   }
 
-  #missing(needs: readonly Evidence[]): Evidence[] {
-    const all: readonly Evidence[] = this.needsSnapshots && needs.includes('append') ? [...needs, 'snapshot'] : needs;
+  #mayFollowSnapshot({ nodes, timeNs = 0 }: RuleViolation): boolean {
+    return nodes.some((node) => timeNs >= (this.#snapshotTimesNs.get(node) ?? Number.POSITIVE_INFINITY));
+  }
+
+  #missing(needs: readonly Evidence[], needsSnapshots: boolean): Evidence[] {
+    const all: readonly Evidence[] = needsSnapshots && needs.includes('append') ? [...needs, 'snapshot'] : needs;
     return all.filter((need) => !this.#seen.has(need));
   }
 }

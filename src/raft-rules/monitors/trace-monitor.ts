@@ -46,7 +46,7 @@ export class TraceMonitor implements TraceChecker {
       leaderLogs: new Map(),
       commitIndexes: new Map(),
     };
-    if (!context.mayReplaceNodes) {
+    if (!context.mayChangeMembers) {
       this.#findings.note('members');
     }
   }
@@ -109,8 +109,8 @@ export class TraceMonitor implements TraceChecker {
 
   /** Whether a fault, and not the node, may be to blame for what it lacks at its start. */
   #mayHaveLostData({ node, term, index }: RecoveredTrace): boolean {
-    const { mayReplaceNodes, damagedNodes } = this.#context;
-    return damagedNodes.has(node) || (mayReplaceNodes && term === 0 && index === 0);
+    const { mayWipeNodes, damagedNodes } = this.#context;
+    return damagedNodes.has(node) || (mayWipeNodes && term === 0 && index === 0);
   }
 
   /** Treats an unusable line as a gap, and remembers the first such problem of each node. */
@@ -147,6 +147,7 @@ class NodeMonitor {
   }
 
   forgetPromises(): void {
+    this.node.cluster.history.forgetVotes(this.node.name);
     this.#elections = new ElectionRules(this.node, this.#ballots);
     this.#log = new LogRules(this.node);
   }

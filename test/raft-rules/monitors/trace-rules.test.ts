@@ -1,9 +1,10 @@
 // Each mistake is paired with the closest behaviour that Raft allows.
 
 import { describe, expect, it } from 'vitest';
+import { TraceMonitor } from '../../../src/raft-rules/monitors/trace-monitor.ts';
 import { parseTraceLine } from '../../../src/raft-rules/parse-trace.ts';
 import type { TraceContext } from '../../../src/system/observer.ts';
-import { violationsIn } from './violations.ts';
+import { threeNodes, violationsIn } from './violations.ts';
 
 type Line = { readonly event: string; readonly node?: string };
 
@@ -167,7 +168,7 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
     {
       before: [recovered(3, 5), role('follower', 3), offer(5, 2)],
       wrong: [ack(5)],
-      allowed: [[send('n2', 'append-rejected', 3)]],
+      allowed: [[send('n2', 'append-rejected', 3)], [ack(0)]],
     },
   ],
   [
@@ -253,18 +254,64 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
 it('does not blame a node for what a fault has erased', () => {
   const lines = [recovered(2, 5), ...vote(), recovered(0, 0)];
   expect(check(lines)).toHaveLength(1);
-  expect(check(lines, { mayReplaceNodes: true })).toEqual([]);
+  expect(check(lines, { mayChangeMembers: true })).toHaveLength(1);
+  expect(check([...lines, send('n3', 'vote', 3, granted)], { mayWipeNodes: true })).toEqual([]);
   expect(check(lines, { damagedNodes: new Set(['n1']) })).toEqual([]);
 });
 
 it('counts no majority without `members` if they may change', () => {
   const lines = [...leader, append(6, 3), ackFrom('n2', 5), commit(6)];
   expect(check(lines)).toHaveLength(1);
-  expect(check(lines, { mayReplaceNodes: true })).toEqual([]);
+  expect(check(lines, { mayChangeMembers: true })).toEqual([]);
 });
 
 it('ignores a log after missing lines, until the node restarts', () => {
   const lines = [...follower, append(5, 1), ack(9)];
   expect(check(lines)).toEqual([]);
   expect(check([...lines, recovered(3, 7), ack(9)])).toHaveLength(1);
+});
+
+const rulesOf = (lines: readonly Line[]) => check(lines).map((text) => text.split(':')[0]);
+const acknowledged = [recovered(3, 5), role('follower', 3), offer(7), append(6, 1, 1), ack(7)];
+
+it.each([
+  ['entries', [truncate(5), append(6, 4, 4)]],
+  ['a snapshot', [snapshot(7, 4, true)]],
+])('lets a node recover its old log if it is killed before it stores %s of a new term', (_, lines) => {
+  expect(check([...acknowledged, offer(7, 4), role('follower', 4), ...lines, recovered(3, 7)])).toEqual([]);
+});
+
+it('finds a loss after the own snapshot of a node that traces no commits', () => {
+  const restart = { ...recovered(3, 6), terms: [[5, 1]] };
+  expect(rulesOf([...acknowledged, snapshot(5, 1, false), restart])).toEqual(['durable-log']);
+});
+
+it('drops only those violations that a snapshot in a gap could explain', () => {
+  const loss = [...acknowledged, recovered(3, 6)];
+  expect(rulesOf([...loss, append(7, 1), append(20, 3)])).toEqual(['durable-log']);
+  expect(rulesOf([...on('n3', recovered(3, 5), append(20, 3)), ...loss])).toEqual(['durable-log']);
+  expect(rulesOf([...acknowledged, ack(19), append(20, 3)])).toEqual([]);
+});
+
+it('does not let a message of a later term confirm a read', () => {
+  expect(rulesOf([...leader, read(), heartbeat, receive('n3', 'append-rejected', 4), read(5)])).toEqual([
+    'current-leader',
+  ]);
+});
+
+it('does not claim to have checked the leadership of reads under a lease', () => {
+  const monitor = new TraceMonitor(() => undefined, threeNodes);
+  for (const line of [...leader, read(), read(5, true)]) {
+    monitor.addEvent(parseTraceLine(JSON.stringify({ time: 0, ...line }), 'n1')!, 0);
+  }
+  expect(monitor.missingEvents().get('current-leader')).toEqual(['read without a lease']);
+});
+
+it('lets a candidate vote for a rival if restarts are not traced', () => {
+  expect(check([role('candidate', 3), send('n3', 'request-vote', 3), ...vote()])).toEqual([]);
+});
+
+it('refuses an unknown role of a member', () => {
+  const line = { event: 'members', members: [{ id: 'n1', role: 'nonvoter' }] };
+  expect(() => check([line])).toThrow('wrong fields');
 });

@@ -4,7 +4,12 @@ import type { InvalidLine } from '../../../src/raft-rules/parse-trace.ts';
 import type { TraceEvent } from '../../../src/raft-rules/trace.ts';
 import type { TraceContext } from '../../../src/system/observer.ts';
 
-export const threeNodes: TraceContext = { nodes: ['n1', 'n2', 'n3'], mayReplaceNodes: false, damagedNodes: new Set() };
+export const threeNodes: TraceContext = {
+  nodes: ['n1', 'n2', 'n3'],
+  mayChangeMembers: false,
+  mayWipeNodes: false,
+  damagedNodes: new Set(),
+};
 
 /** Throws if a line is unusable, so that no test passes because nothing was checked. */
 export function violationsIn(
