@@ -28,7 +28,7 @@ export function addTracer(
     return {
       onStep: (before, after, events, effects) => {
         observer?.onStep(before, after, events, effects);
-        tracer.onStep(before, after);
+        tracer.onStep(before, after, events, effects);
       },
       onDurable: (write) => {
         observer?.onDurable?.(write);

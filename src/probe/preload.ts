@@ -39,7 +39,10 @@ onCreation((creation) => {
     return;
   }
   current = creation;
-  creation.settings = withEarlySnapshots(settings);
+  // Without a state machine, a snapshot discards messages that the program may still need.
+  if (creation.stateMachine !== undefined) {
+    creation.settings = withEarlySnapshots(settings);
+  }
   addTracer(creation, trace, summarize);
 });
 

@@ -1,5 +1,6 @@
 import type { DriverTrace } from '../raft/driver/driver-ports.ts';
 import { latestConfiguration } from '../raft/protocol/configuration.ts';
+import type { Effect, Event } from '../raft/protocol/events.ts';
 import type { Configuration, Entry, Message } from '../raft/protocol/messages.ts';
 import { leaderOf, type State } from '../raft/protocol/state.ts';
 import type { MessageTrace, TracedEntry, TracedMember, TraceEvent, TraceLine } from '../raft-rules/trace.ts';
@@ -26,6 +27,9 @@ export class Tracer implements DriverTrace {
   #state: State | null = null;
   /** The index that `onDurable` has traced since the last step. */
   #earlyDurableIndex: number | undefined;
+  #hasLeases = false;
+  /** The ids of the unanswered reads that the node's callers began during its leadership. */
+  readonly #reads = new Set<number>();
 
   /**
    * `formatPayload` describes a message's payload. It must always return the same description for
@@ -39,6 +43,7 @@ export class Tracer implements DriverTrace {
   }
 
   started(members: readonly string[], wallMs: number, hasLeases: boolean): void {
+    this.#hasLeases = hasLeases;
     this.#write({ event: 'start', members, wallMs, hasLeases });
   }
 
@@ -52,13 +57,40 @@ export class Tracer implements DriverTrace {
     }
   }
 
-  /** Writes a line for each part of the state that a step has changed. */
-  onStep(before: State, after: State): void {
+  onStep(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void {
     if (this.#state === null) {
       this.#traceRecovery(before);
     }
     this.#state = after;
 
+    if (before.role.name === 'leader' && after.role.name === 'leader' && before.term === after.term) {
+      this.#traceNewReads(events);
+    } else {
+      this.#reads.clear();
+    }
+    this.#traceChanges(before, after);
+    this.#traceServedReads(effects, after.commitIndex);
+  }
+
+  #traceNewReads(events: readonly Event[]): void {
+    for (const event of events) {
+      if (event.type === 'read') {
+        this.#reads.add(event.requestId);
+        this.#write({ event: 'read', id: event.requestId, index: null });
+      }
+    }
+  }
+
+  #traceServedReads(effects: readonly Effect[], index: number): void {
+    for (const effect of effects) {
+      if (effect.type === 'reply' && this.#reads.delete(effect.requestId) && effect.reply.ok) {
+        this.#write({ event: 'read', id: effect.requestId, index, lease: this.#hasLeases });
+      }
+    }
+  }
+
+  /** Writes a line for each part of the state that a step has changed. */
+  #traceChanges(before: State, after: State): void {
     if (before.role !== after.role || before.term !== after.term) {
       const previous = roleOf(before);
       const current = roleOf(after);

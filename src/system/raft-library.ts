@@ -76,6 +76,11 @@ async function fetchAddresses(node: TestedNode): Promise<AddressOf> {
   return ({ name }) => addresses[name]!;
 }
 
+/** Whether the replicas are compared by their raw snapshots, for lack of a `digest`. */
+export function comparesBytes({ raftLibrary }: SystemDefinition): boolean {
+  return raftLibrary === true || (raftLibrary !== undefined && raftLibrary.digest === undefined);
+}
+
 type Digest = Exclude<RaftLibraryOptions['digest'], false | undefined>;
 
 function digestOf({ raftLibrary }: SystemDefinition): Digest | false {

@@ -26,6 +26,11 @@ describe('a program with raftLibrary', () => {
     expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');
   });
 
+  it('takes none early without a state machine', { tags: 'slow' }, async () => {
+    const { file } = await expectVerdict(run('no-state-machine', 'raftLibrary: { digest: false }'), true);
+    expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');
+  });
+
   it.each(['transfer', 'membership'])('gets the fault %s', { tags: 'slow' }, async (nemesis) => {
     const args = `--nemesis ${nemesis}:every=2:for=1 --time-limit 5`;
     const { json } = await expectVerdict(run('plain', undefined, args), true);
@@ -43,6 +48,7 @@ describe('snapshots that differ only in their bytes', () => {
   it('count as diverged by default', async () => {
     const { json } = await expectVerdict(run('signed-snapshots'), false);
     expect(json.anomalies.map(({ kind }) => kind)).toEqual(['diverged']);
+    expect(json.anomalies[0]?.sentence).toContain('raftLibrary.digest');
   });
 
   it.each([

@@ -12,10 +12,11 @@ type Indexes = Readonly<Record<string, number>>;
  * Reports a `diverged` anomaly if two digests differ at the same index, or if the nodes stay at
  * different indexes after the load. Returns null if the history has no digests.
  */
-export function checkReplicas(history: readonly Operation[]): CheckerResult | null {
+export function checkReplicas(history: readonly Operation[], comparesBytes = false): CheckerResult | null {
   const divergence = lastEvent(history, 'divergence');
   if (divergence !== undefined) {
-    return reportDivergence(divergence, lastEvent(history, 'replicas')?.value.indexes ?? {});
+    const hint = comparesBytes ? '. If equal states may have different snapshots, set `raftLibrary.digest`' : '';
+    return reportDivergence(divergence, lastEvent(history, 'replicas')?.value.indexes ?? {}, hint);
   }
   // Each round of final reads has a comparison.
   const results = eventsOf(history, 'replicas').map(checkAtRest);
@@ -23,13 +24,17 @@ export function checkReplicas(history: readonly Operation[]): CheckerResult | nu
   return firstThatIs(false) ?? firstThatIs('unknown') ?? results.at(-1) ?? null;
 }
 
-function reportDivergence({ index, value }: HarnessEvent<'divergence'>, finalIndexes: Indexes): CheckerResult {
+function reportDivergence(
+  { index, value }: HarnessEvent<'divergence'>,
+  finalIndexes: Indexes,
+  hint: string,
+): CheckerResult {
   const [first, second] = value.reports;
   const other = first.node === second.node ? 'it had' : `${first.node} has`;
   const reason = `at index ${value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}`;
   const ending =
     new Set(Object.values(finalIndexes)).size > 1 ? `; the run ended with ${formatIndexes(finalIndexes)}` : '';
-  return diverged(reason + ending, index, [...new Set([second.node, first.node])]);
+  return diverged(reason + ending + hint, index, [...new Set([second.node, first.node])]);
 }
 
 function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult {

@@ -16,20 +16,28 @@ export interface PlannedContainer {
   readonly files: Readonly<Record<string, string>>;
 }
 
-export function plannedContainer(system: SystemDefinition, node: NodeDescriptor, plan: ClusterInfo): PlannedContainer {
+/** `inherited` has the image's variables as `NAME=value`. The probe extends its `NODE_OPTIONS`. */
+export function plannedContainer(
+  system: SystemDefinition,
+  node: NodeDescriptor,
+  plan: ClusterInfo,
+  inherited: readonly string[] = [],
+): PlannedContainer {
   const planned = {
     command: resolveNodeField(system, 'command', node, plan),
     environment: programEnvironment(system, node, plan),
     files: resolveNodeField(system, 'files', node, plan) ?? {},
   };
-  return system.raftLibrary === undefined ? planned : withProbe(planned);
+  return system.raftLibrary === undefined ? planned : withProbe(planned, inherited);
 }
 
-function withProbe({ command, environment, files }: PlannedContainer): PlannedContainer {
+function withProbe({ command, environment, files }: PlannedContainer, inherited: readonly string[]): PlannedContainer {
   const path = '/etc/raft-chaos/probe.cjs';
+  const prefix = 'NODE_OPTIONS=';
+  const options = inherited.findLast((variable) => variable.startsWith(prefix))?.slice(prefix.length) ?? '';
   return {
     command,
-    environment: withPreload(environment, path),
+    environment: withPreload({ NODE_OPTIONS: options, ...environment }, path),
     files: { ...files, [path]: readFileSync(probeFile, 'utf8') },
   };
 }

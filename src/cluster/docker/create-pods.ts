@@ -126,16 +126,20 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   const { images } = request;
   let image = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
   let descriptor = planned;
-  const nodeOptions = async (suffix: string): Promise<NodeOptions> => ({
-    intercepted: request.intercepted,
-    node,
-    labels,
-    agentId,
-    ...trustingStubs(plannedContainer(program, descriptor, plan), system),
-    intervalMs: program.intervalMs,
-    containerName: resourceName(runId, `${node}${suffix}`),
-    settings: await containerSettings(plan, descriptor, image.source, image.built),
-  });
+  const nodeOptions = async (suffix: string): Promise<NodeOptions> => {
+    const settings = await containerSettings(plan, descriptor, image.source, image.built);
+    const inherited = program.raftLibrary === undefined ? [] : await inheritedVariables(engine, settings);
+    return {
+      intercepted: request.intercepted,
+      node,
+      labels,
+      agentId,
+      ...trustingStubs(plannedContainer(program, descriptor, plan, inherited), system),
+      intervalMs: program.intervalMs,
+      containerName: resourceName(runId, `${node}${suffix}`),
+      settings,
+    };
+  };
   const firstOptions = await nodeOptions('');
   throwIfStopped();
   const container = await startNodeContainer(engine, firstOptions);
@@ -172,6 +176,12 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
     process,
     state: await link.request('state', {}),
   });
+}
+
+/** Returns the variables of the image, followed by those of the container's definition. */
+async function inheritedVariables({ docker }: Engine, { create }: ContainerSettings): Promise<string[]> {
+  const { Config } = await docker.getImage(present(create.Image, 'the settings name an image')).inspect();
+  return [...(Config.Env ?? []), ...(create.Env ?? [])];
 }
 
 /** Starts a pod's agent, with the servers and the helper that must run before its node does. */

@@ -18,6 +18,7 @@ import { dependenciesOf, optionalDependenciesOf } from '../../system/dependencie
 import { existingNodesOf } from '../../system/image.ts';
 import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
+import { comparesBytes } from '../../system/raft-library.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
@@ -328,6 +329,7 @@ function systemSpec(
     expectedErrors: expectedErrors.map(({ source, flags }) => ({ source, flags })),
     optionalDependencies: optionalDependenciesOf(definition),
     fallbackMs: definition.failoverMs ?? optionalFailoverMs,
+    ...(comparesBytes(definition) && { comparesBytes: true }),
     timing,
     dependencies: [...dependenciesOf(definition).keys()],
   };

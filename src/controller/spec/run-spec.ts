@@ -93,6 +93,8 @@ export interface SystemSpec {
   readonly optionalDependencies: readonly string[];
   /** How long requests may fail when one of those leaves or returns. */
   readonly fallbackMs: number;
+  /** Whether `raftLibrary` compares the replicas by the bytes of their snapshots. */
+  readonly comparesBytes?: true;
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
@@ -186,6 +188,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       expectedErrors: v.array(pattern),
       optionalDependencies: v.array(safeName),
       fallbackMs: positive,
+      comparesBytes: v.exactOptional(v.literal(true)),
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
       dependencies: v.array(safeName),
       servers: v.exactOptional(v.record(safeName, safeName)),

@@ -43,3 +43,9 @@ it('gives a program its port and the names of the nodes, unless the system overr
     NODES: 'n1,n2',
   });
 });
+
+it("adds the probe to the image's NODE_OPTIONS", { tags: 'integration' }, () => {
+  const system = { name: 'store', image: 'store', port: 80, clients: {}, raftLibrary: true } as SystemDefinition;
+  const { environment } = plannedContainer(system, node, plan, ['NODE_OPTIONS=--import=tsx']);
+  expect(environment['NODE_OPTIONS']).toBe('--require "/etc/raft-chaos/probe.cjs" --import=tsx');
+});
