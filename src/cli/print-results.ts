@@ -9,6 +9,7 @@ import { exitStatus } from '../api/status.ts';
 import { type SwarmResult, shownRunOf } from '../api/swarm.ts';
 import { plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
+import { describeErrors } from '../checker/health/failed-requests.ts';
 import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { NightlyResult } from '../nightly/finalize.ts';
@@ -124,7 +125,7 @@ function swarmNotes(swarm: SwarmResult): Note[] {
   }
   notes.push(['operations', describeOutcomes(swarm.outcomes)]);
   const remark = status === exitStatus.valid ? '\nThese errors did not affect the verdict.' : '';
-  notes.push(...errorNotes(swarm.errors).map(([label, text]): Note => [label, text + remark]));
+  notes.push(...errorNotes(describeErrors(swarm.errors)).map(([label, text]): Note => [label, text + remark]));
 
   const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   if (unknown.length > 0) {

@@ -2,7 +2,6 @@ import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
-import { describeErrors } from '../checker/health/failed-requests.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
@@ -80,7 +79,7 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const unexplained = outages.filter(({ faults }) => faults.length === 0);
   printNotes(terminal, [
     describeOperations(run.stats),
-    ...errorNotes(run.errors),
+    ...errorNotes(digest.errors),
     ...servers.map((server): Note => ['server', server]),
     ...abbreviate(unexplained, maxListed, describeOutage).map((text): Note => ['outage', `${text} (no fault)`]),
     ...(valid === false ? [] : digest.missedCases).map((text): Note => ['missed', text]),
@@ -189,8 +188,8 @@ function describeOperations(stats: Results['stats']): Note {
   return ['operations', speed === null ? total : `${total}; ${speed}`];
 }
 
-export function errorNotes(errors: Results['errors'] = []): Note[] {
-  return errors.length === 0 ? [] : [['errors', describeErrors(errors).join('\n')]];
+export function errorNotes(errors: readonly string[]): Note[] {
+  return errors.length === 0 ? [] : [['errors', errors.join('\n')]];
 }
 
 function describeStats(stats: Results['stats']): Note[] {

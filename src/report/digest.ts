@@ -5,6 +5,7 @@ import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
+import { describeErrors } from '../checker/health/failed-requests.ts';
 import { missedTargets, notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { checkedTraces } from '../checker/protocol.ts';
@@ -27,6 +28,8 @@ export interface RunDigest {
     readonly name: string;
     readonly text: string;
   }[];
+  /** A line for each of the most frequent kinds of errors. */
+  readonly errors: readonly string[];
   /** The run's warnings, except those about nodes that no fault hit. */
   readonly warnings: readonly string[];
   /** The hard cases that were not reached, each with the reason. */
@@ -46,6 +49,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
   return {
     activity: describeActivity(run, episodes),
     checks: checkLines(run),
+    errors: describeErrors(results.errors, test.options.system.kind),
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     missedCases: describeMissedCases(results),
     // A script has few faults by design.

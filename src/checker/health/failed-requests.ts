@@ -133,7 +133,10 @@ function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {
 }
 
 /** The message without what differs between repetitions: nodes, keys and other numbers. */
-export function messagePattern({ kind, redactedMessage, invocation }: FailedRequest): string {
+export function messagePattern({ kind, redactedMessage, invocation, completion }: FailedRequest): string {
+  if (completion.error?.code === 'no-leader') {
+    return 'found no leader';
+  }
   if (kind === 'timeout') {
     return `${invocation.f}: timed out`;
   }
@@ -154,13 +157,17 @@ export function isExpected(failure: FailedRequest, patterns: readonly Pick<RegEx
 
 /** Groups failures by message and source line, the most frequent first. */
 export function groupErrors(failures: readonly FailedRequest[]): ErrorGroup[] {
+  // This failure only tells the workload that the client lacks the optional `readEnd`.
+  const isProbe = ({ f, error }: Operation) => f === 'read-end' && error?.code === 'not-supported';
   return mergeErrors(
-    failures.map((failure) => ({
-      message: messagePattern(failure),
-      status: failure.status,
-      source: failure.source,
-      count: 1,
-    })),
+    failures
+      .filter(({ completion }) => !isProbe(completion))
+      .map((failure) => ({
+        message: messagePattern(failure),
+        status: failure.status,
+        source: failure.source,
+        count: 1,
+      })),
   );
 }
 
@@ -179,13 +186,17 @@ export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 
   return source === undefined ? message : `${message} (at ${source})`;
 }
 
-const maxListedErrors = 12;
+/** Errors are routine while a replicated system has faults, so few of them are worth a line. */
+const maxListedErrors = { service: 12, replicated: 3 };
 
 /** A line for each group. Those of 5xx responses come first, since faults alone cause the rest. */
-export function describeErrors(groups: readonly (ErrorGroup & { readonly seed?: number })[] = []): string[] {
+export function describeErrors(
+  groups: readonly (ErrorGroup & { readonly seed?: number })[] = [],
+  kind: keyof typeof maxListedErrors = 'service',
+): string[] {
   const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
   const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
-  return abbreviate(sorted, maxListedErrors, (group) => {
+  return abbreviate(sorted, maxListedErrors[kind], (group) => {
     const example = group.seed === undefined ? '' : `; seed ${group.seed}`;
     return `${formatCount(group.count)} × ${describeError(group)}${example}`;
   });

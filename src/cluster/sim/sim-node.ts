@@ -434,7 +434,7 @@ export class SimNode {
       return;
     }
     this.trace = this.wholeTrace();
-    this.host.powerLoss(extent);
+    this.host.powerLoss(extent, this.#program.system.observer?.traceFile && traceFile);
     this.#markDead('power off');
   }
 

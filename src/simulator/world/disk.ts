@@ -43,9 +43,9 @@ export interface MemoryDisk {
   crash(): void;
   /**
    * Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change
-   * is randomly kept or lost, unless `extent` is `all`.
+   * is randomly kept or lost, unless `extent` is `all`. The counters ignore `uncountedPath`.
    */
-  powerLoss(random: Random, extent?: UnsyncedLoss): void;
+  powerLoss(random: Random, extent?: UnsyncedLoss, uncountedPath?: string): void;
   /**
    * Stops a process partway through a sequence of calls. Counting from now, the `call`-th mutating
    * call (one-based) and all later ones have no effect. `kill` receives the kind and path of that
@@ -138,9 +138,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       }),
 
     crash: () => scheduler.abortPendingCalls(),
-    powerLoss: (powerLossRandom, extent = 'random') => {
+    powerLoss: (powerLossRandom, extent = 'random', uncountedPath) => {
       scheduler.abortPendingCalls();
-      const { lost, torn } = losePower(root, powerLossRandom, extent);
+      const uncounted = uncountedPath === undefined ? null : fileAt(root, uncountedPath);
+      const { lost, torn } = losePower(root, powerLossRandom, extent, uncounted);
       damage.lostWrites += lost;
       damage.tornWrites += torn;
     },

@@ -437,9 +437,14 @@ export class StoredDirectory {
 
 /**
  * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
- * changes, unless `extent` is `all`.
+ * changes, unless `extent` is `all`. The result leaves out the writes to `uncounted`.
  */
-export function losePower(root: StoredDirectory, random: Random, extent: UnsyncedLoss): PowerLossStats {
+export function losePower(
+  root: StoredDirectory,
+  random: Random,
+  extent: UnsyncedLoss,
+  uncounted?: Inode | null,
+): PowerLossStats {
   const loss = { lost: 0, torn: 0 };
 
   // Collect the whole tree: the loop also visits what it adds.
@@ -465,7 +470,7 @@ export function losePower(root: StoredDirectory, random: Random, extent: Unsynce
 
   for (const inode of all) {
     if (inode instanceof StoredFile) {
-      inode.losePower(random, extent, loss);
+      inode.losePower(random, extent, inode === uncounted ? { lost: 0, torn: 0 } : loss);
     }
   }
   return loss;

@@ -58,7 +58,7 @@ export interface MemoryHost {
    * Cuts the power, whether or not a process is running. Some or all unsynced writes are lost.
    * Peers are not notified, and messages to the host are lost until the next `start`.
    */
-  powerLoss(extent?: UnsyncedLoss): void;
+  powerLoss(extent?: UnsyncedLoss, uncountedPath?: string): void;
   /** Stops the process until `resume` is called, like SIGSTOP. */
   pause(): void;
   /** Resumes a paused process, like SIGCONT. */
@@ -163,11 +163,11 @@ function memoryHost(
       network.crash(name);
       disk.crash();
     },
-    powerLoss: (extent) => {
+    powerLoss: (extent, uncountedPath) => {
       process?.kill();
       process = null;
       network.powerLoss(name);
-      disk.powerLoss(powerLossRandom, extent);
+      disk.powerLoss(powerLossRandom, extent, uncountedPath);
     },
     pause: () => runningProcess().pause(),
     resume: () => runningProcess().resume(),

@@ -1,10 +1,20 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../src/base/random.ts';
 import type { DiskOutcome } from '../../../src/simulator/world/disk-scheduler.ts';
 import { sectorBytes } from '../../../src/simulator/world/file-tree.ts';
 import { bytesOf, codeOf, filled, machine, outcomes, SEEDS, textOf } from './disk-machine.ts';
 
 describe('a power loss', () => {
+  it('can leave a trace out of its count of lost writes', async () => {
+    const { open, write, syncDirectory, device } = machine(1);
+    await write(await open('log'), 0, bytesOf('a'));
+    await write(await open('trace'), 0, bytesOf('b'));
+    await syncDirectory();
+    device.powerLoss(seededRandom(1), 'all', 'trace');
+    expect(device.counters().lostWrites).toBe(1);
+  });
+
   it('keeps, tears or drops unsynced writes at sector boundaries', async () => {
     const seen = await outcomes(async (seed) => {
       const { open, write, syncDirectory, powerLoss, read } = machine(seed);

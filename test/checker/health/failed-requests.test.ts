@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import {
+  describeErrors,
+  failedRequests,
+  groupErrors,
+  requestsOf,
+} from '../../../src/checker/health/failed-requests.ts';
+import type { Operation } from '../../../src/history/operation.ts';
+
+it('counts all failed searches for a leader as one kind, and a missing readEnd as none', () => {
+  const history = [
+    { code: 'no-leader', message: 'found no leader (n1 is down)' },
+    { code: 'no-leader', message: 'found no leader (n1 knows none)' },
+    { code: 'not-supported', message: 'the client does not support readEnd' },
+  ].flatMap((error, index): Operation[] => [
+    { index: 2 * index, process: 0, type: 'invoke', f: 'read-end', value: null },
+    { index: 2 * index + 1, process: 0, type: 'fail', f: 'read-end', value: null, error },
+  ]);
+  const failures = failedRequests(requestsOf(history), undefined, String);
+  expect(describeErrors(groupErrors(failures))).toEqual(['2 × found no leader']);
+});
+
+it('lists three kinds of errors for a replicated system', () => {
+  const groups = [...'abcdef'].map((message) => ({ message, count: 1 }));
+  expect(describeErrors(groups, 'replicated').filter((line) => line.includes('×'))).toHaveLength(3);
+});
