@@ -31,6 +31,13 @@ describe('a program with raftLibrary', () => {
     expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');
   });
 
+  it("has its leader's own reads checked", { tags: 'slow' }, async () => {
+    const args = '--nemesis partition:every=2:for=1 --nemesis membership:every=2:for=1 --time-limit 8';
+    const { file } = await expectVerdict(run('reading', undefined, args), true);
+    const traces = ['n1', 'n2', 'n3'].map((node) => file(`nodes/${node}/trace.jsonl`));
+    expect(traces.join('')).toMatch(/"event":"read","id":\d+,"index":\d+,"lease":false/);
+  });
+
   it.each(['transfer', 'membership'])('gets the fault %s', { tags: 'slow' }, async (nemesis) => {
     const args = `--nemesis ${nemesis}:every=2:for=1 --time-limit 5`;
     const { json } = await expectVerdict(run('plain', undefined, args), true);

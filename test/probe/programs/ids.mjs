@@ -29,6 +29,16 @@ async function startRaft(overrides) {
   return raft;
 }
 
+async function nextId(raft) {
+  if (STYLE === 'no-state-machine') {
+    return raft.broadcast(new Uint8Array());
+  }
+  if (STYLE === 'reading') {
+    await raft.read();
+  }
+  return (await raft.apply(new Uint8Array())).result;
+}
+
 async function main() {
   if (STYLE === 'recreated') {
     await (await startRaft()).stop();
@@ -39,8 +49,8 @@ async function main() {
   }
 
   const server = createServer((_, response) =>
-    raft.apply(new Uint8Array()).then(
-      ({ result }) => response.end(String(result)),
+    nextId(raft).then(
+      (id) => response.end(String(id)),
       () => response.writeHead(503).end(),
     ),
   ).listen(Number(PORT));
