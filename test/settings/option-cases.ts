@@ -143,6 +143,7 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);
   },
   '--final-restart': async ({ raft }) => {
+    expect((await raft('--final-restart none')).history().map(({ f }) => f)).not.toContain('final-restart');
     const outcome = await expectVerdict(raft('--final-restart all'), true);
     expect(seconds(outcome, 'recovery')).toBeGreaterThanOrEqual(seconds(outcome, 'final-restart'));
   },

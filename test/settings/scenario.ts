@@ -105,7 +105,7 @@ export function createRunner(backend: Backend, directory: string): Runner {
       '--time-limit': '2',
       '--rate': '30',
       '--runs-dir': join(directory, 'runs'),
-      ...(fields === null ? { '--nodes': '3' } : { '--system': join(directory, module) }),
+      ...(fields === null ? { '--nodes': '3', '--final-restart': 'none' } : { '--system': join(directory, module) }),
     }).filter(([flag]) => !explicit.includes(flag) && !explicit.includes(`no${flag}`));
     if (fields !== null) {
       writeFileSync(join(directory, module), systemSource(fields).replaceAll(probeProgram, program));
