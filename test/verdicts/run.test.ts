@@ -52,8 +52,11 @@ it.each(['accuracy', 'npm-bugs', 'packages', 'found'])(
   'the cases of %s have unique names, and their files exist',
   async (folder) => {
     const module = await import(join(import.meta.dirname, folder, 'suite.mjs'));
-    const all: readonly { name: string; command: string }[] = module.default.cases;
+    const all: readonly { name: string; command: string; prepare?: () => void }[] = module.default.cases;
     expect(new Set(all.map(({ name }) => name)).size).toBe(all.length);
+    for (const { prepare } of all) {
+      prepare?.();
+    }
     const files = all.flatMap(({ command }) => command.match(/\w+\/[\w/.-]+/g) ?? []);
     expect(files.filter((file) => !existsSync(join(root, file)))).toEqual([]);
   },
