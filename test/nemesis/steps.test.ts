@@ -16,7 +16,7 @@ import { withOverrides } from './with-overrides.ts';
 
 it.each(stepKinds)('faults with every=%s hit the node that has just taken such a step', async (kind) => {
   const cluster = createSimulation(
-    specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '20' } }, 3),
+    specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '20' } }, 2),
     {
       traced: false,
     },
