@@ -66,7 +66,9 @@ it('reports each fault in the words of the report, and then gives a short verdic
     }
     expect(stdout).toMatch(new RegExp(`^VALID +${faults.length} partitions, \\d elections, slowest failover`));
     expect(stdout.match(/not tested.*/g)).toEqual([expect.stringContaining('`raft-chaos run')]);
-    expect(linesOf(stdout).length).toBeLessThanOrEqual(10);
+    const [errors = ''] = /^ {2}errors:.*\n(?: {3}.*\n)*/m.exec(stdout) ?? [];
+    expect(errors.match(/\d ×/g)?.length).toBeLessThanOrEqual(3);
+    expect(linesOf(stdout.replace(errors, '')).length).toBeLessThanOrEqual(10);
   });
 });
 
