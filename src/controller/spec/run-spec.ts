@@ -123,14 +123,14 @@ export function runFactsOf({ timeLimitMs, nodes, system }: RunSpec): RunFacts {
 }
 
 /** This leaves time for the start and the final phases within five minutes. */
-const maxExtendedLoadMs = 270_000;
+const maxExtendedLoadMs = 240_000;
 
 /** Returns the longest time for which clients and nemeses may run. */
 export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): number {
   return finishesCases && script === null ? Math.max(timeLimitMs, maxExtendedLoadMs) : timeLimitMs;
 }
 
-/** Such as `30 s`, or `30 to 270 s` if the load lasts until its hard cases are done. */
+/** Such as `30 s`, or `30 to 240 s` if the load lasts until its hard cases are done. */
 export function describeDuration(spec: RunSpec): string {
   return `${[...new Set([spec.timeLimitMs / 1000, maxLoadMs(spec) / 1000])].join(' to ')} s`;
 }

@@ -69,15 +69,18 @@ const outdatedCandidate: HardCase = {
   play: async (context) => {
     const { leader, followers, watch, load } = context;
     // A write that a follower keeps for the successor would lengthen the wrong log.
-    if (watch.soleWriter() === null) {
+    const forwards = watch.soleWriter() === null;
+    if (forwards) {
       load.restrict({ nodes: [leader] });
       await watch.sleep(0.05);
     }
     const cutNs = watch.nowNs();
     const isolation = await context.disable(leader);
     await watch.sleep(0.3);
-    // Without a status, only a write shows the successor.
-    load.restrict(watch.hasStatus ? { nodes: [leader] } : { nodes: followers, maxWrites: 1 });
+    // The old leader's clients may be redirected to the successor, and lengthen its log instead.
+    // Without a status, one write is needed to show the successor.
+    const writers = forwards ? [leader] : [];
+    load.restrict(watch.hasStatus ? { nodes: writers } : { nodes: followers, maxWrites: 1 });
     const successor = await watch.forSuccessor(followers);
     if (successor === null) {
       return noSuccessor;

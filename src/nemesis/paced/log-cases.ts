@@ -109,10 +109,11 @@ const inheritedEntries: HardCase = {
     if (!watch.knowsLeader) {
       return { kind: 'raced', outcome: 'the next leader committed' };
     }
-    if (heir.node !== leader || (heir.term > 0 && heir.term === initial.term)) {
-      return missed(`${leader} was not elected again`);
+    // Another node can have won only with the old leader's vote, and so with its entries.
+    if (heir.term > 0 && heir.term === initial.term) {
+      return missed(`the term of ${leader} did not end`);
     }
-    return reached(heir.term === 0 ? `${leader} committed them` : `committed in term ${heir.term}`);
+    return reached(heir.term === 0 ? `${heir.node} committed them` : `committed in term ${heir.term}`);
   },
 };
 
