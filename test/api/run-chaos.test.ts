@@ -26,7 +26,7 @@ describe('runChaos', () => {
       const result = await run(runs, { nemesis, bug: 'lost-ack' });
       const error = thrownBy(() => result.assertValid());
       expect(error.message).toContain(result.summary);
-      expect(error.message).toMatch(/^Cause: n\d responds to client/m);
+      expect(error.message).toMatch(/^Cause: Raft invariant violated: n\d acknowledges a message/m);
       expect(error.message).toContain(`Report: ${result.report}`);
       expect(result.report).toContain(join(runs, 'raft-broadcast'));
       expect(error.stack).toMatch(/^ChaosError: .*?\n +at [^\n]*run-chaos\.test\.ts/s);
