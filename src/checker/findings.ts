@@ -197,12 +197,10 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
   const marks = countedKinds.flatMap((counted) => all.marks(counted));
   const activeFaults = faultsAt(faults, timesAt(marks, overview));
   const proofs = collectProofs(countedKinds, evidence);
-  // A register has one `stale-read` for each key, but a log has one for each read of its end.
-  const countsReads = kind === 'stale-read' && listed.some(({ details }) => 'end' in recordOf(details));
 
   return {
     kind,
-    title: titleOf(countsReads ? 'stale' : kind, all.count(kind), overview.acknowledged) + totalNote,
+    title: countedTitle(kind, evidence) + totalNote,
     count,
     related: others.length === 0 ? undefined : Object.fromEntries(others.map((other) => [other, all.count(other)])),
     anomalies: [...indicesOfKinds(listed, [kind]), ...indicesOfKinds(listed, others)],
@@ -321,6 +319,28 @@ export function markKind({ kind, related = {} }: Finding): string {
 /** Strips the order that a cycle needs from its kind: `G-single-realtime` is a `G-single`. */
 function baseKind(kind: string): string {
   return kind.replace(/-(process|realtime)$/, '');
+}
+
+/** One read can have many anomalies of these kinds: one for each element, range or partition. */
+const kindsOfReads = ['stale', 'gap', 'poll-skip', 'went-back', 'nonmonotonic-poll'];
+
+/** A title counts what it names, such as reads or replicas, rather than their anomalies. */
+function countedTitle(kind: string, { listed, all, overview: { acknowledged } }: Evidence): string {
+  const count = all.count(kind);
+  const examples = listed.filter((anomaly) => anomaly.kind === kind);
+
+  // Each checker, and each key, may report the same replica. Only listed anomalies name theirs.
+  if (kind === 'not-converged' && count > 1) {
+    const nodes = examples.flatMap((anomaly) => anomaly.nodes ?? []);
+    const title = titleOf(kind, Math.max(1, new Set(nodes).size), acknowledged);
+    return nodes.length < count ? `At least ${title}` : title;
+  }
+
+  // A register has one `stale-read` for each key, but a log has one for each read of its end.
+  const isOfLog = kind === 'stale-read' && examples.some(({ details }) => 'end' in recordOf(details));
+  const marks = kindsOfReads.includes(kind) ? all.marks(kind) : [];
+  const repeatCount = marks.length - new Set(marks).size;
+  return titleOf(isOfLog ? 'stale' : kind, count - repeatCount, acknowledged);
 }
 
 function titleOf(kind: string, count: number, acknowledged: number): string {

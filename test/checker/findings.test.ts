@@ -83,6 +83,29 @@ describe('findings', () => {
     expect(findings.flatMap((finding) => finding.anomalies).sort()).toEqual([...anomalies.keys()]);
   });
 
+  it.each([
+    [['n4', 'n4'], 0, /^1 replica /],
+    [['n4', 'n2', 'n4'], 0, /^2 replicas /],
+    [['n4', 'n4'], 5, /^At least 1 replica /],
+  ])('count each replica of %j once, with %i unlisted anomalies', (nodes, omitted, title) => {
+    const kind = 'not-converged';
+    const anomalies = nodes.map((node) => ({ kind, sentence: 'It is behind.', operations: [1], nodes: [node] }));
+    const { findings } = analyzeHistory(historyOf(...call(0)), {
+      a: () => ({ valid: false, reason: '', anomalies, unlisted: { [kind]: omitted } }),
+    });
+    expect(findings[0]?.title).toMatch(title);
+  });
+
+  it('count a stale read once, however many elements it misses', () => {
+    const history = historyOf(
+      ...range(15).flatMap((value) => call(value, { f: 'add', value })),
+      ...call(20, { f: 'read', value: [] }),
+      ...call(21, { f: 'read', value: range(15) }),
+    );
+    const { findings } = analyzeHistory(history, { set: () => checkSetFull(history, { linearizable: true }) });
+    expect(findings).toMatchObject([{ count: 15, title: expect.stringMatching(/^1 read /) }]);
+  });
+
   it('are each named once in the summary', () => {
     expect(findingsOf('commit-majority', 'lost', 'realtime', 'node-crash').summary).toMatchSnapshot();
   });
