@@ -43,7 +43,9 @@ const families: Readonly<Record<string, readonly string[]>> = {
     'went-back',
     'nonmonotonic-poll',
   ],
-  staleness: ['stale-read', 'stale', 'not-converged', 'nonlinearizable'],
+  staleness: ['stale-read', 'stale', 'nonlinearizable'],
+  // A replica that is behind must not serve a linearizable read, so a stale one is another defect.
+  'non-convergence': ['not-converged'],
   isolation: [
     'incompatible-order',
     'cyclic-versions',
@@ -79,7 +81,7 @@ const families: Readonly<Record<string, readonly string[]>> = {
 
 /** The families that follow from another one, unless they began before it. */
 const consequences: Readonly<Record<string, readonly string[]>> = {
-  loss: ['order', 'staleness', 'isolation', 'sessions'],
+  loss: ['order', 'staleness', 'non-convergence', 'isolation', 'sessions'],
   isolation: ['sessions'],
   crash: ['liveness'],
 };

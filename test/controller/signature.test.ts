@@ -72,6 +72,12 @@ describe('the signatures of a run', () => {
       ['invariant: one-vote', 'crash: Error: down'],
     ],
     ['put a loss before an earlier stall', [at('stalled', 1), at('lost', 3, 9)], ['loss in set', 'invariant: stalled']],
+    [
+      'tell a stuck replica from a stale read',
+      [at('stale-read', 1, 3), at('not-converged', 9)],
+      ['staleness in set', 'non-convergence in set'],
+    ],
+    ['omit a stuck replica after a loss', [at('lost', 1, 3), at('not-converged', 9)], ['loss in set']],
     ['omit a stall after a crash', [crash(1), at('no-recovery', 9)], ['crash: Error: down']],
     ['keep a stall before a crash', [crash(9), at('no-progress', 1)], ['crash: Error: down', 'liveness']],
     ['name a check that failed without an anomaly', [], ['check: mine in set']],
