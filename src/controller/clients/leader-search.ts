@@ -32,6 +32,11 @@ export class LeaderSearch {
   #order: readonly string[];
   /** When each node got the first and the last request since its latest response. */
   readonly #silences = new Map<string, { readonly firstNs: number; readonly lastNs: number }>();
+  /**
+   * Has the error message of each node whose latest operation got no definite response. Such a node
+   * counts as silent, although it may have said what is wrong, as with a status of 503.
+   */
+  readonly #lastErrors = new Map<string, string | undefined>();
 
   constructor(clock: Clock, nodes: readonly string[], describeNodes: () => readonly NodeDescriptor[]) {
     this.#clock = clock;
@@ -53,6 +58,7 @@ export class LeaderSearch {
     const startNs = this.#clock.nowNs();
     // The error message of each node that has been asked in vain.
     const responses = new Map<string, string | undefined>();
+    const hints: string[] = [];
 
     const ask = (node: string): void => {
       const client = clientOf(node);
@@ -62,6 +68,7 @@ export class LeaderSearch {
       // There is a hint, perhaps empty, if the client threw `NotLeader`.
       const onCompletion = (completion: Completion, hint?: string): void => {
         const hasResponded = client.failedToConnect !== true && isNodeResponse(completion);
+        this.#lastErrors.set(node, hasResponded ? undefined : completion.error?.message);
         if (hasResponded) {
           this.#silences.delete(node);
         }
@@ -80,9 +87,10 @@ export class LeaderSearch {
         }
 
         responses.set(node, completion.error?.message);
+        hints.push(hint ?? '');
         const next = this.#nextNode(hint, responses);
         if (next === undefined) {
-          done(this.#noLeader(responses), first, true);
+          done(this.#noLeader(responses, hints), first, true);
         } else {
           ask(next);
         }
@@ -122,8 +130,15 @@ export class LeaderSearch {
     return silence !== undefined && nowNs - silence.firstNs > maxSilenceNs && nowNs - silence.lastNs < retryAfterNs;
   }
 
-  #noLeader(responses: ReadonlyMap<string, string | undefined>): Completion {
-    const parts = this.#order.toSorted().map((node) => `${node}: ${responses.get(node) ?? 'not responding'}`);
+  /** Reports shorten the message, so it begins with the nodes that are most likely to lead. */
+  #noLeader(responses: ReadonlyMap<string, string | undefined>, hints: readonly string[]): Completion {
+    const hinted = this.#nodesNamedBy(hints.join(' '));
+    const rank = (node: string): number => (hinted.includes(node) ? 0 : 2) + (responses.has(node) ? 1 : 0);
+    const nodes = this.#order.toSorted().sort((a, b) => rank(a) - rank(b));
+    const parts = nodes.map((node) => {
+      const earlier = responses.has(node) ? undefined : this.#lastErrors.get(node);
+      return earlier ? `${node}, earlier: ${earlier}` : `${node}: ${responses.get(node) ?? 'not responding'}`;
+    });
     return { type: 'fail', error: { code: 'no-leader', message: `found no leader (${parts.join('; ')})` } };
   }
 }

@@ -70,6 +70,23 @@ it('fails if hints form a cycle', async () => {
   expect(await add()).toBe('no-leader at n1: n1,n2,n3');
 });
 
+it('begins with the last error of the node that the others point to, while it avoids that node', async () => {
+  const { clock } = memoryWorld(1);
+  const search = new LeaderSearch(clock, nodes, () => descriptors);
+  const clientOf = (node: string) => {
+    const add = () => Promise.reject(node === 'n2' ? new Error('transfer in progress') : new NotLeader('n2'));
+    return typedClient(set, { clock, node, timeoutMs: 200, open: () => ({ add }) });
+  };
+  const addAfter = (delayMs: number) =>
+    clock.drive(
+      new Promise<Completion>((done) => {
+        clock.setTimer(delayMs, () => search.invoke('n1', { f: 'add', value: 1 }, false, clientOf, done));
+      }),
+    );
+  await addAfter(0);
+  expect((await addAfter(1000)).error?.message).toMatch(/^found no leader \(n2[^;]*transfer in progress; n1/);
+});
+
 it('does not redirect from a dead node, after a successful POST, or while a lock is held', async () => {
   expect(await cluster(down, 'leads')()).toBe('connection-refused at n1: n1');
   expect(await cluster('posts', 'leads')()).toBe('not-leader at n1: n1');
