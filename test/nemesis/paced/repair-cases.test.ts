@@ -83,6 +83,16 @@ it.for([
   expect(stdout).toMatch(/request\s+is\s+in\s+progress/);
 });
 
+it.for([
+  ['bad-stale-tail', 'snapshot-inside-tail', ['partition']],
+  ['bad-resume', 'interrupted-snapshot', ['partition', 'network', 'kill']],
+] as const)('finds the follower that %s leaves behind, by %s', { tags: 'slow' }, async ([style, name, nemeses]) => {
+  const args = `run --backend sim --seed 1 --system test/verdicts/accuracy/systems/snapshots.mjs --option style=${style}
+    --rate 60 --concurrency 18 --nemesis ${nemeses.map((nemesis) => `${nemesis}:case=${name}`)} --runs-dir`;
+  const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
+  expect(stdout).toContain('non-convergence in set');
+});
+
 it('puts the repairs and the other cluster size early in a night', () => {
   const request = requestOf({ backend: 'docker' });
   const first = buildQueue(request, ['broadcast'], () => 0).slice(0, 5);

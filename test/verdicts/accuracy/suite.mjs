@@ -191,6 +191,7 @@ const systems = [
   styled('operated', 'ok-plain', 'set', { swarmSize: 60 }),
   styled('operated', 'bad-transfer', 'set', { swarmSize: 60 }),
   styled('operated', 'bad-members', 'set', { swarmSize: 60 }),
+  ...['ok-plain', 'bad-stale-tail', 'bad-resume'].map((style) => styled('snapshots', style, 'set', { swarmSize: 60 })),
   { is: 'correct', system: pathOf('import-method') },
   { is: 'correct', system: pathOf('shared-prototype') },
   { is: 'correct', system: pathOf('memory'), workload: 'bank' },

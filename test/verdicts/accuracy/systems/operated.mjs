@@ -10,22 +10,23 @@ const encode = (value) => new TextEncoder().encode(JSON.stringify(value));
 const decode = (bytes) => JSON.parse(new TextDecoder().decode(bytes));
 const addressesOf = (nodes) => Object.fromEntries(nodes.map(({ name, host }) => [name, `${host}:7000`]));
 
-async function simulate({ node, cluster, clock, disk, network, random, server, log, exit }) {
+export async function simulate(machine, { snapshotEvery = 20, padding = '', step, limits } = {}) {
+  const { node, cluster, clock, disk, network, random, server, log, exit } = machine;
   let lists = {};
   const stateMachine = {
     apply: ({ payload }) => {
       const [key, value] = decode(payload);
       lists[key] = [...(lists[key] ?? []), value];
     },
-    snapshot: () => encode(lists),
+    snapshot: () => new TextEncoder().encode(JSON.stringify(lists) + padding),
     restore: (snapshot) => {
       lists = decode(snapshot);
     },
   };
   const peers = addressesOf(cluster.nodes);
   const settings = { self: node, peers, listen: '0.0.0.0:7000', path: 'data', onNotice: log, onFailure: exit };
-  const compaction = { snapshotEvery: 20, keptEntries: 2 };
-  const raft = new Raft({ ...settings, compaction, stateMachine }, { clock, disk, network, random });
+  const compaction = { snapshotEvery, keptEntries: 2 };
+  const raft = new Raft({ ...settings, compaction, stateMachine }, { clock, disk, network, random, step, limits });
   await raft.start();
 
   let pendingCount = 0;
