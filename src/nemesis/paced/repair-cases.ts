@@ -18,7 +18,7 @@ import {
 import {
   awaitRepair,
   farBeyond,
-  keepReading,
+  findIdleLoad,
   membersOf,
   postponeSnapshots,
   relyOnRepair,
@@ -38,66 +38,79 @@ function isolateAnd<Result>(context: CaseContext, step: () => Promise<Result>): 
   return Promise.all([isolation, Promise.race([isolation, context.watch.sleep(0.1)]).then(step)]);
 }
 
-/** Each of these cuts off the leader while it works on a request, which comes second. */
-const interruptedRequests = {
-  transfer: (context: CaseContext) => isolateAnd(context, () => requestTransfer(context)),
-
-  // An operator whose transfer to a lagging node has had no effect tries again.
-  'second transfer': async (context: CaseContext) => {
-    const { leader, followers, watch } = context;
-    const lag = await context.disable(followers[0]);
-    await watch.forWrites(fewWrites, watch.except(followers[0]));
-    await (await requestTransfer(context)).heal();
-    return Promise.all([context.disable(leader).finally(() => lag.heal()), requestTransfer(context)]);
+/** An operator's requests to the leader. Both are about its first follower. */
+const requests = {
+  transfer: (context: CaseContext) => {
+    stopLoad(context);
+    return context.inject('transfer', { nodes: [context.followers[0]], via: context.leader });
   },
 
-  removal: (context: CaseContext) =>
-    isolateAnd(context, async () => {
-      // Some writes go first, because the successor's first entry may be a membership too.
-      await context.watch.sleep(0.02);
-      stopLoad(context);
-      return context.inject('membership', { nodes: context.followers.slice(-1), via: context.leader });
-    }),
+  removal: async (context: CaseContext) => {
+    // Some writes go first, because the successor's first entry may be a membership too.
+    await context.watch.sleep(0.02);
+    stopLoad(context);
+    return context.inject('membership', { nodes: [context.followers[0]], via: context.leader });
+  },
 };
 
-function requestTransfer(context: CaseContext): Promise<CaseFault> {
-  stopLoad(context);
-  return context.inject('transfer', { nodes: [context.followers[0]], via: context.leader });
+/**
+ * Makes a transfer fail, because its target is cut off and lags. The next request then meets what
+ * is left of this one. Resolves to the cut, which is still in place.
+ */
+async function failTransfer(context: CaseContext): Promise<CaseFault> {
+  const { followers, watch, load } = context;
+  const lag = await context.disable(followers[0]);
+  await watch.forWrites(fewWrites, watch.except(followers[0]));
+  await (await requests.transfer(context)).heal();
+  load.restrict(null);
+  return lag;
+}
+
+interface RequestVariant {
+  readonly kind: keyof typeof requests;
+  readonly bySnapshot: boolean;
+  readonly followsFailure?: boolean;
+  readonly restarts?: boolean;
 }
 
 /** A leader is deposed during an operator's request, and must have forgotten it when it leads. */
-function pendingRequest(kind: keyof typeof interruptedRequests, bySnapshot: boolean, restarts: boolean): HardCase {
+function pendingRequest({ kind, bySnapshot, followsFailure, restarts }: RequestVariant): HardCase {
+  const uses = { membership: kind === 'removal', transfer: kind === 'transfer' || followsFailure, kill: restarts };
   return {
     ...shared,
     name: 'pending-request',
-    needs: [kind === 'removal' ? 'membership' : 'transfer', ...(restarts ? ['kill'] : [])],
-    title: ({ leader }) => `${leader} is deposed in a ${kind}`,
+    needs: Object.entries(uses).flatMap(([nemesis, isUsed]) => (isUsed ? [nemesis] : [])),
+    title: ({ leader }) => `${leader} is deposed in a ${kind}${followsFailure ? ' after a failed transfer' : ''}`,
     play: async (context) => {
       const { leader, followers, initial, watch } = context;
       if (!watch.hasStatus || (bySnapshot && initial.snapshotIndex === undefined)) {
         return noSnapshotIndex;
       }
       await postponeSnapshots(context);
-      const [isolation, request] = await interruptedRequests[kind](context);
+      const lag = followsFailure ? await failTransfer(context) : null;
+      const [isolation, request] = await isolateAnd(context, () => requests[kind](context));
+      await lag?.heal();
       const successor = await watch.forLeader(followers);
       if (successor === null || !(await writeOnce(context, successor.node))) {
         return noSuccessor;
       }
       if (!request.isEffective) {
-        // Some leaders never begin a transfer to a node that has been silent.
-        return { kind: kind === 'second transfer' ? 'unreachable' : 'missed', outcome: `${leader} refused it` };
+        // Some leaders refuse every request about a node that has been silent.
+        return { kind: followsFailure ? 'unreachable' : 'missed', outcome: `${leader} refused it` };
       }
       if (membersOf(await watch.status(successor.node)) !== membersOf(initial)) {
         return missed('the change was committed');
       }
       await request.heal();
 
+      const idleLoad = await findIdleLoad(context, successor.node);
       const staleEnd = logEndOf(await watch.status(leader)) ?? 0;
       if (!bySnapshot) {
         await writeUpTo(context, successor.node, staleEnd + 1);
       } else if ((await snapshotAt(context, successor.node, staleEnd + farBeyond)) <= staleEnd) {
         return tookNoSnapshot(successor.node);
       }
+      context.load.restrict(idleLoad);
       await isolation.heal();
 
       // A restart would cure a repair that has failed.
@@ -107,8 +120,8 @@ function pendingRequest(kind: keyof typeof interruptedRequests, bySnapshot: bool
       }
       const situation = `returned ${bySnapshot ? 'behind a snapshot' : 'to newer entries'}`;
       const result = await relyOnRepair(context, 'leader', isRestarted ? `${situation}, restarted` : situation);
-      // Chance decides how far the first transfer had come when the leader stepped down.
-      return kind === 'second transfer' && result.kind === 'reached' ? { ...result, kind: 'raced' } : result;
+      // Chance decides what was left of the failed request when the leader stepped down.
+      return followsFailure && result.kind === 'reached' ? { ...result, kind: 'raced' } : result;
     },
   };
 }
@@ -148,6 +161,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
         return missed(`${leader} had no uncommitted entries`);
       }
 
+      const idleLoad = await findIdleLoad(context, successor.node);
       // Logs keep some entries before their snapshot, so the end of the tail is the best place.
       const goal = place === 'inside' ? staleEnd - Math.ceil((staleEnd - sharedEnd) / 8) : staleEnd + farBeyond;
       const index =
@@ -156,6 +170,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
         await restart(context, successor.node);
         await watch.forLeader(followers);
       }
+      load.restrict(idleLoad);
       await isolation.heal();
 
       const situation = `snapshot at ${index}, stale entries ${sharedEnd + 1}–${staleEnd}`;
@@ -288,13 +303,14 @@ async function beginTransfer(context: CaseContext, kilobytes: number): Promise<T
   if (!(await writeOnce(context, sender.node))) {
     return noWrites;
   }
+  const idleLoad = await findIdleLoad(context, sender.node);
   const oldEnd = logEndOf(sender) ?? 0;
   const index = await snapshotAt(context, sender.node, oldEnd + farBeyond);
   if (index <= oldEnd) {
     return tookNoSnapshot(sender.node);
   }
 
-  await keepReading(context, sender.node);
+  context.load.restrict(idleLoad);
   const limit = await context.inject('network', { fault: 'bandwidth', nodes: [leader], kilobytes });
   const before = await watch.bulkBytes(sender.node, leader);
   await isolation.heal();
@@ -303,10 +319,12 @@ async function beginTransfer(context: CaseContext, kilobytes: number): Promise<T
 
 export const repairCases: readonly HardCase[] = [
   ...(['transfer', 'removal'] as const).flatMap((kind) =>
-    [false, true].flatMap((bySnapshot) => [false, true].map((restarts) => pendingRequest(kind, bySnapshot, restarts))),
+    [false, true].flatMap((bySnapshot) => [
+      pendingRequest({ kind, bySnapshot }),
+      pendingRequest({ kind, bySnapshot, restarts: true }),
+      pendingRequest({ kind, bySnapshot, followsFailure: true }),
+    ]),
   ),
-  pendingRequest('second transfer', false, false),
-  pendingRequest('second transfer', true, false),
   staleTail('before'),
   staleTail('inside'),
   staleTail('beyond'),

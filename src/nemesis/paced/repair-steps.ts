@@ -3,6 +3,7 @@
 // move the snapshot, and a later snapshot cures most mistakes of an earlier repair.
 
 import type { ReportedStatus } from '../../cluster/status.ts';
+import type { LoadLimit } from '../nemesis.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import { type CaseContext, type CaseResult, missed, reached } from './hard-case.ts';
 
@@ -14,18 +15,19 @@ export function stopLoad({ load }: CaseContext): void {
 }
 
 /**
- * Leaves a few reads a second, unless they lengthen the log. They make the leader contact a node to
- * which it sends a snapshot. Otherwise that node may campaign, and a new leader starts afresh.
+ * Returns the load that goes on during a repair: a few reads a second, or nothing if reads lengthen
+ * the log. Reads make the leader contact the node that it repairs. Otherwise that node may
+ * campaign, and a new leader would start the repair afresh.
  */
-export async function keepReading(context: CaseContext, leader: string): Promise<void> {
+export async function findIdleLoad(context: CaseContext, leader: string): Promise<LoadLimit> {
   const { watch, load } = context;
+  const reads: LoadLimit = { nodes: [leader], onlyReads: true };
   const end = logEndOf(await watch.status(leader));
-  load.restrict({ nodes: [leader], onlyReads: true });
+  load.restrict(reads);
   const before = load.requestCount(leader);
   await watch.until(async () => load.requestCount(leader) > before + 2, watch.electionMs);
-  if (logEndOf(await watch.status(leader)) !== end) {
-    stopLoad(context);
-  }
+  stopLoad(context);
+  return logEndOf(await watch.status(leader)) === end ? reads : { nodes: [] };
 }
 
 /** After a fresh snapshot, the system's own threshold is least likely to place the next one. */
