@@ -15,8 +15,8 @@ export function matchNightly(nightlyDir, { version, rows }) {
 
   const finds = {};
   const unmatched = [];
-  for (const { minute, scenario, workload, seed, summary, folder: path } of invalidRuns) {
-    const where = { minute, scenario, workload, seed };
+  for (const { minute, scenario, workload, seed, summary, command, folder: path } of invalidRuns) {
+    const where = { minute, scenario, workload, seed, command };
     const run = loadRun(join(folder, path));
     const matches = rows.map(({ title, find }) => [title, find(run)]).filter(([, evidence]) => evidence);
     for (const [title, evidence] of matches) {

@@ -7,20 +7,42 @@
 //   version           the version that it tests
 //   rows              the bugs whose signatures are tried on its invalid runs
 //   isFirst           whether its result is stored once, and never measured again
+//   loadFind()        for a control, in place of `rows`: returns the find whose run it repeats
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { root } from '../case.mjs';
+import { root, runCommand } from '../case.mjs';
 import found from '../found/suite.mjs';
 import { etcdCases, etcdProblems } from './etcd/section.mjs';
-import { libraryCases, libraryProblems } from './libraries/section.mjs';
+import { controlCases, libraryCases, libraryProblems } from './libraries/section.mjs';
 import { matchNightly } from './match.mjs';
 import { loadResult, storeResult } from './results.mjs';
 
-const cases = [...etcdCases, ...libraryCases].map((testCase) => ({ ...testCase, backend: 'docker', seeds: [1] }));
+const cases = [...etcdCases, ...libraryCases, ...controlCases].map((testCase) => ({
+  ...testCase,
+  backend: 'docker',
+  seeds: [1],
+}));
 
 export default { cases, run, finish };
 
 function run(testCase, seed, runsDir) {
+  return testCase.loadFind ? runControl(testCase, runsDir) : runNightly(testCase, seed, runsDir);
+}
+
+function runControl(testCase, runsDir) {
+  const { version, loadFind } = testCase;
+  const find = loadFind();
+  if (find === undefined) {
+    return null;
+  }
+  const command = `${find.command.replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
+  const result = runCommand({ command }, find.seed, runsDir);
+  const { seed, valid, summary } = result;
+  storeResult(testCase, { version, day: new Date().toISOString().slice(0, 10), command, seed, valid, summary });
+  return result;
+}
+
+function runNightly(testCase, seed, runsDir) {
   if (!testCase.isFirst || loadResult(testCase) === undefined) {
     if (!existsSync(runsDir)) {
       const args = [...testCase.command.split(' ').slice(1), '--seed', seed, '--nightly-dir', runsDir];

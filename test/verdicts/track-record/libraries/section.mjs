@@ -1,4 +1,5 @@
 // The cases of the Raft libraries' track record, and its section of docs/found.md.
+import { verdictNames } from '../../case.mjs';
 import { describeFind, loadResult, nightlyTable, table } from '../results.mjs';
 import { libraries, rows } from './rows.mjs';
 
@@ -22,10 +23,26 @@ function caseOf(stage, system, version = libraries[system].broken) {
   };
 }
 
-export const libraryCases = Object.entries(libraries).flatMap(([system, versions]) => [
+export const libraryCases = Object.entries(libraries).flatMap(([system, { newest }]) => [
   caseOf('first', system),
-  ...[...new Set(Object.values(versions))].map((version) => caseOf('final', system, version)),
+  caseOf('final', system),
+  ...(newest === undefined ? [] : [caseOf('final', system, newest)]),
 ]);
+
+/** A control repeats the run that found a bug, with the same seed, on a version without the bug. */
+function controlOf(row) {
+  const version = libraries[row.system].control;
+  const [, id] = /^\[#?(\w+)/.exec(row.report);
+  return {
+    name: `control/${row.system}-${id}`,
+    is: 'correct',
+    command: 'the command in its stored result',
+    version,
+    loadFind: () => resultOf(row, 'final')?.finds[row.title],
+  };
+}
+
+export const controlCases = rows.map(controlOf);
 
 const resultOf = (row, stage) => loadResult(caseOf(stage, row.system));
 const isFound = (row, stage) => resultOf(row, stage)?.finds[row.title]?.minute <= maxMinutes;
@@ -56,7 +73,7 @@ We chose ${rows.length} public bugs, and wrote their [signatures](../test/verdic
 
 \`${commandOf('NAME', 'VERSION', maxMinutes)} --seed 1\`
 
-The **first** nightly runs found ${first} measured bugs. We then studied the misses and extended the harness, and the **final** ones found ${final}. So only the first figure says how often it finds a bug that it was not tuned on. A bug is **not reached** if no run triggered it, and **not noticed** if one did, but no check reported it. The **control** is a fixed release, or has [our patches](../examples/rafts/hashicorp-raft/patches). \`npm run verdicts -- track-record\` writes this section and the next.
+The **first** nightly runs found ${first} measured bugs. We then studied the misses and extended the harness, and the **final** ones found ${final}. So only the first figure says how often it finds a bug that it was not tuned on. A bug is **not reached** if no run triggered it, and **not noticed** if one did, but no check reported it. The **control** repeats the run that found it, on a fixed release or with [our patches](../examples/rafts/hashicorp-raft/patches). \`npm run verdicts -- track-record\` writes this section and the next.
 
 ${table(['bug', ...stages, 'control', 'signature'], lines)}
 
@@ -78,12 +95,10 @@ function describeResult(row, stage) {
   return isMissed(row, stage) ? (row.miss?.[stage] ?? 'missed') : 'not measured';
 }
 
-function describeControl({ system, title }) {
-  const result = loadResult(caseOf('final', system, libraries[system].control));
-  if (result === undefined) {
-    return 'not measured';
+function describeControl(row) {
+  if (!isFound(row, 'final')) {
+    return '';
   }
-  const { valid, invalid, inconclusive } = result.counts;
-  const warning = title in result.finds ? ', **and one has this signature**' : '';
-  return `${result.version}: ${valid} of ${valid + invalid + inconclusive} runs valid${warning}`;
+  const result = loadResult(controlOf(row));
+  return result === undefined ? 'not measured' : `${result.version}: ${verdictNames.get(result.valid)}`;
 }
