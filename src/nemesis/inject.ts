@@ -69,8 +69,9 @@ export async function injectFault(
 export async function healFault(
   { record }: FaultDeps,
   { name, nemesis, fault }: NamedFault & ChosenFault,
-): Promise<void> {
+): Promise<Evidence> {
   record({ type: 'invoke', f: `stop-${nemesis}`, value: { fault: name } });
   const healed = await fault.heal(name);
   record({ type: 'info', f: `stop-${nemesis}`, value: { fault: name, ...healed } });
+  return healed;
 }

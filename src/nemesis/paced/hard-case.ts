@@ -43,7 +43,7 @@ export interface CaseResult {
 }
 
 export interface CaseFault {
-  /** Whether its injection has shown an effect. */
+  /** Whether it has shown an effect so far. Some effects are only counted when it is healed. */
   readonly isEffective: boolean;
   heal(): Promise<void>;
 }

@@ -272,10 +272,13 @@ async function interruptTransfer(context: CaseContext, kind: keyof typeof interr
   const situation = `${receiver} ${interruptions[kind]} after half of about ${Math.round(size / 1000)} kB`;
   const result = await relyOnRepair(context, 'follower', situation);
   const hasStayed = sender?.isLeader && sender.term === transfer.sender.term;
-  if (result.kind === 'stalled' || (hasStayed && !isLate)) {
+  if (result.kind === 'stalled') {
     return result;
   }
-  return missed(isLate ? 'the snapshot arrived first' : 'the sender lost its leadership');
+  if (isLate || !fault.isEffective) {
+    return missed(isLate ? 'the snapshot arrived first' : 'the interruption had no effect');
+  }
+  return hasStayed ? result : missed('the sender lost its leadership');
 }
 
 interface Transfer {

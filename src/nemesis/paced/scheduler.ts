@@ -264,20 +264,23 @@ export class PacedScheduler implements RunningNemesis {
     const { name } = hardCase;
     beginEvent(record, 'hard-case', { name });
     const played = await hardCase.play(context);
-    const result = this.#hasTimeFor(0) ? played : endedFirst;
+    // The check for a stuck cluster may outlast the time limit, and its finding still holds.
+    const result = this.#hasTimeFor(0) || this.#isStuck ? played : endedFirst;
     context.load.restrict(null);
     await this.#healAll();
 
     const reached = result.kind !== 'missed' && result.kind !== 'unreachable';
     endEvent(record, 'hard-case', { name, title: hardCase.title(context), reached, outcome: result.outcome, faults });
     this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
-    if (result.kind === 'stalled') {
-      // The case's own waits are short, and make no allowance for a busy host.
-      this.#isStuck = await context.staysStuck();
-      if (!this.#isStuck) {
-        recordEvent(record, 'not-tried', [`the hard case ${name} stalled before its end: ${result.outcome}`]);
-      }
+    // The case's own waits are short, and make no allowance for a busy host.
+    if (result.kind === 'stalled' && !(await this.#staysStuck())) {
+      recordEvent(record, 'not-tried', [`the hard case ${name} stalled before its end: ${result.outcome}`]);
     }
+  }
+
+  async #staysStuck(): Promise<boolean> {
+    this.#isStuck ||= this.#hasTimeFor(0) && (await this.#ports.staysStuck?.(false)) === true;
+    return this.#isStuck;
   }
 
   #createContext(
@@ -312,7 +315,7 @@ export class PacedScheduler implements RunningNemesis {
       },
       stop: (kind, node) => borrow(kind, this.#targetOf(kind, [node])),
       inject: borrow,
-      staysStuck: async () => this.#hasTimeFor(0) && (await this.#ports.staysStuck?.(false)) === true,
+      staysStuck: () => this.#staysStuck(),
       runActions: async (nodes, current) => {
         const runOn = async (node: string): Promise<void> => {
           for (const action of actions) {
@@ -343,11 +346,12 @@ export class PacedScheduler implements RunningNemesis {
     }
     const { effective } = await injectFault(this.#ports, named);
 
-    const active: CaseFault = {
+    const active = {
       isEffective: effective,
-      heal: () => {
+      heal: async (): Promise<void> => {
         this.#active.delete(active);
-        return healFault(this.#ports, named);
+        const healed = await healFault(this.#ports, named);
+        active.isEffective ||= healed.effective;
       },
     };
     this.#active.add(active);

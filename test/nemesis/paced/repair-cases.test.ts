@@ -93,6 +93,15 @@ it.for([
   expect(stdout).toContain('non-convergence in set');
 });
 
+it('credits the case that leaves a follower stuck beyond the time limit', { tags: 'slow' }, async () => {
+  const args = `run --backend sim --seed 1 --system test/verdicts/accuracy/systems/snapshots.mjs --option style=bad-stale-tail
+    --rate 60 --concurrency 18 --time-limit 40 --nemesis partition:case=snapshot-inside-tail --json --runs-dir`;
+  const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
+  expect(JSON.parse(stdout).hardCases).toContainEqual(
+    expect.objectContaining({ reached: true, outcome: expect.stringContaining('was not repaired') }),
+  );
+});
+
 it('puts the repairs and the other cluster size early in a night', () => {
   const request = requestOf({ backend: 'docker' });
   const first = buildQueue(request, ['broadcast'], () => 0).slice(0, 5);

@@ -114,6 +114,8 @@ export const rows = [
     miss: {
       first:
         'Not reached. None of 77 snapshot requests came during a download. The transfers were short, and no connection was reset in one.',
+      final:
+        'Not reached. The only attempt at a reset came 2 s before the transfer, and hit nothing. Such an attempt is now repeated. A sure hit needs a status that shows the transfer.',
     },
   },
   {
@@ -126,7 +128,7 @@ export const rows = [
       first:
         'Not reached. The only voter restarted 26 times, but always committed an entry before the server opened its port.',
       final:
-        'Not reached. It takes a slow disk during the restart, which no scenario has. `run --nodes 1 --nemesis kill:target=all:every=write:for=10ms,disk:target=all:fault=slow:delay=500ms:at=1:for=88 --time-limit 90 --rate 300` finds it, and is valid on 1.4.1.',
+        'Not reached. It takes a slow disk during the restart of the only voter, which no scenario has. `run --nodes 1 --nemesis kill:target=all:every=write:for=10ms,disk:target=all:fault=slow:delay=500ms:at=1:for=88 --time-limit 90 --rate 300` finds it, and is valid on 1.4.1.',
     },
   },
 ];
