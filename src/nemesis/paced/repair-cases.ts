@@ -55,15 +55,17 @@ const requests = {
 
 /**
  * Makes a transfer fail, because its target is cut off and lags. The next request then meets what
- * is left of this one. Resolves to the cut, which is still in place.
+ * is left of this one. Resolves to the cut, which is still in place, or to null if the leader
+ * refused to begin the transfer.
  */
-async function failTransfer(context: CaseContext): Promise<CaseFault> {
+async function failTransfer(context: CaseContext): Promise<CaseFault | null> {
   const { followers, watch, load } = context;
   const lag = await context.disable(followers[0]);
   await watch.forWrites(fewWrites, watch.except(followers[0]));
-  await (await requests.transfer(context)).heal();
+  const transfer = await requests.transfer(context);
+  await transfer.heal();
   load.restrict(null);
-  return lag;
+  return transfer.isEffective ? lag : null;
 }
 
 interface RequestVariant {
@@ -74,7 +76,8 @@ interface RequestVariant {
 }
 
 /** A leader is deposed during an operator's request, and must have forgotten it when it leads. */
-function pendingRequest({ kind, bySnapshot, followsFailure, restarts }: RequestVariant): HardCase {
+function pendingRequest(variant: RequestVariant): HardCase {
+  const { kind, bySnapshot, followsFailure, restarts } = variant;
   const uses = { membership: kind === 'removal', transfer: kind === 'transfer' || followsFailure, kill: restarts };
   return {
     ...shared,
@@ -87,43 +90,61 @@ function pendingRequest({ kind, bySnapshot, followsFailure, restarts }: RequestV
         return noSnapshotIndex;
       }
       await postponeSnapshots(context);
-      const lag = followsFailure ? await failTransfer(context) : null;
+      const lag = followsFailure ? await failTransfer(context) : undefined;
+      if (lag === null) {
+        return { kind: 'unreachable', outcome: `${leader} begins no transfer to a silent node` };
+      }
       const [isolation, request] = await isolateAnd(context, () => requests[kind](context));
       await lag?.heal();
       const successor = await watch.forLeader(followers);
       if (successor === null || !(await writeOnce(context, successor.node))) {
         return noSuccessor;
       }
-      if (!request.isEffective) {
-        // Some leaders refuse every request about a node that has been silent.
-        return { kind: followsFailure ? 'unreachable' : 'missed', outcome: `${leader} refused it` };
+      if (!request.isEffective && !followsFailure) {
+        return missed(`${leader} refused it`);
       }
       if (membersOf(await watch.status(successor.node)) !== membersOf(initial)) {
         return missed('the change was committed');
       }
       await request.heal();
 
-      const idleLoad = await findIdleLoad(context, successor.node);
-      const staleEnd = logEndOf(await watch.status(leader)) ?? 0;
-      if (!bySnapshot) {
-        await writeUpTo(context, successor.node, staleEnd + 1);
-      } else if ((await snapshotAt(context, successor.node, staleEnd + farBeyond)) <= staleEnd) {
-        return tookNoSnapshot(successor.node);
+      const result = await repairAndElect(context, successor.node, isolation, variant);
+      if (!followsFailure || result.kind !== 'reached') {
+        return result;
       }
-      context.load.restrict(idleLoad);
-      await isolation.heal();
-
-      // A restart would cure a repair that has failed.
-      const isRestarted = restarts && (await awaitRepair(context));
-      if (isRestarted) {
-        await restart(context, leader);
-      }
-      const situation = `returned ${bySnapshot ? 'behind a snapshot' : 'to newer entries'}`;
-      const result = await relyOnRepair(context, 'leader', isRestarted ? `${situation}, restarted` : situation);
       // Chance decides what was left of the failed request when the leader stepped down.
-      return followsFailure && result.kind === 'reached' ? { ...result, kind: 'raced' } : result;
+      return request.isEffective
+        ? { ...result, kind: 'raced' }
+        : { kind: 'unreachable', outcome: `${leader} refused it` };
     },
   };
+}
+
+/** Lets the deposed leader return, and makes it the leader again. */
+async function repairAndElect(
+  context: CaseContext,
+  successor: string,
+  isolation: CaseFault,
+  { bySnapshot, restarts }: RequestVariant,
+): Promise<CaseResult> {
+  const { leader, watch } = context;
+  const idleLoad = await findIdleLoad(context, successor);
+  const staleEnd = logEndOf(await watch.status(leader)) ?? 0;
+  if (!bySnapshot) {
+    await writeUpTo(context, successor, staleEnd + 1);
+  } else if ((await snapshotAt(context, successor, staleEnd + farBeyond)) <= staleEnd) {
+    return tookNoSnapshot(successor);
+  }
+  context.load.restrict(idleLoad);
+  await isolation.heal();
+
+  // A restart would cure a repair that has failed.
+  const isRestarted = restarts && (await awaitRepair(context));
+  if (isRestarted) {
+    await restart(context, leader);
+  }
+  const situation = `returned ${bySnapshot ? 'behind a snapshot' : 'to newer entries'}`;
+  return relyOnRepair(context, 'leader', isRestarted ? `${situation}, restarted` : situation);
 }
 
 /**
@@ -222,7 +243,9 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
       const size = await rehearsal.sentBytes();
       await rehearsal.limit.heal();
       if (!(await awaitRepair(first))) {
-        return relyOnRepair(first, 'follower', 'the rehearsal').then(missedUnlessStalled);
+        return missed(
+          (await first.staysStuck()) ? `${first.leader} stayed behind in the rehearsal` : 'the rehearsal took too long',
+        );
       }
       if (!isSent) {
         return { kind: 'unreachable', outcome: `${first.leader} needed no snapshot; keep fewer entries` };
@@ -239,10 +262,6 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
       return interruptTransfer({ ...first, leader: receiver, followers }, kind, size);
     },
   };
-}
-
-function missedUnlessStalled(result: CaseResult): CaseResult {
-  return result.kind === 'stalled' ? result : missed('the rehearsal took too long');
 }
 
 async function interruptTransfer(context: CaseContext, kind: keyof typeof interruptions, size: number) {
@@ -272,13 +291,10 @@ async function interruptTransfer(context: CaseContext, kind: keyof typeof interr
   const situation = `${receiver} ${interruptions[kind]} after half of about ${Math.round(size / 1000)} kB`;
   const result = await relyOnRepair(context, 'follower', situation);
   const hasStayed = sender?.isLeader && sender.term === transfer.sender.term;
-  if (result.kind === 'stalled') {
-    return result;
-  }
   if (isLate || !fault.isEffective) {
     return missed(isLate ? 'the snapshot arrived first' : 'the interruption had no effect');
   }
-  return hasStayed ? result : missed('the sender lost its leadership');
+  return hasStayed || result.kind === 'stalled' ? result : missed('the sender lost its leadership');
 }
 
 interface Transfer {

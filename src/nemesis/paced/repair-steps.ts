@@ -14,10 +14,13 @@ export function stopLoad({ load }: CaseContext): void {
   load.restrict({ nodes: [] });
 }
 
+/** Clients that are not blocked send three reads well within this time. */
+const maxReadTrialMs = 1500;
+
 /**
- * Returns the load that goes on during a repair: a few reads a second, or nothing if reads lengthen
- * the log. Reads make the leader contact the node that it repairs. Otherwise that node may
- * campaign, and a new leader would start the repair afresh.
+ * Returns the load that goes on during a repair: a few reads a second, if a trial shows that they
+ * do not lengthen the log. Reads make the leader contact the node that it repairs. Otherwise that
+ * node may campaign, and a new leader would start the repair afresh.
  */
 export async function findIdleLoad(context: CaseContext, leader: string): Promise<LoadLimit> {
   const { watch, load } = context;
@@ -25,9 +28,9 @@ export async function findIdleLoad(context: CaseContext, leader: string): Promis
   const end = logEndOf(await watch.status(leader));
   load.restrict(reads);
   const before = load.requestCount(leader);
-  await watch.until(async () => load.requestCount(leader) > before + 2, watch.electionMs);
+  const hasRead = await watch.until(async () => load.requestCount(leader) > before + 2, maxReadTrialMs);
   stopLoad(context);
-  return logEndOf(await watch.status(leader)) === end ? reads : { nodes: [] };
+  return hasRead && end !== undefined && logEndOf(await watch.status(leader)) === end ? reads : { nodes: [] };
 }
 
 /** After a fresh snapshot, the system's own threshold is least likely to place the next one. */

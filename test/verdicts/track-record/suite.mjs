@@ -9,7 +9,8 @@
 //   isFirst           whether its result is stored once, and never measured again
 //   loadFind()        for a control, in place of `rows`: returns the find whose run it repeats
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { root, runCommand } from '../case.mjs';
 import found from '../found/suite.mjs';
 import { etcdCases, etcdProblems } from './etcd/section.mjs';
@@ -37,8 +38,12 @@ function runControl(testCase, runsDir) {
   }
   const command = `${find.command.replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
   const result = runCommand({ command }, find.seed, runsDir);
-  const { seed, valid, summary } = result;
-  storeResult(testCase, { version, day: new Date().toISOString().slice(0, 10), command, seed, valid, summary });
+  const { valid, summary, folder } = result;
+  // A valid run says little unless it reached the situation of the bug.
+  const { hardCases = [] } = JSON.parse(readFileSync(join(folder, 'results.json'), 'utf8'));
+  const reached = hardCases.filter((attempt) => attempt.reached).map(({ title, outcome }) => `${title}: ${outcome}`);
+  const day = new Date().toISOString().slice(0, 10);
+  storeResult(testCase, { version, day, repeats: find.command, valid, summary, reached });
   return result;
 }
 

@@ -99,6 +99,10 @@ function describeControl(row) {
   if (!isFound(row, 'final')) {
     return '';
   }
-  const result = loadResult(controlOf(row));
-  return result === undefined ? 'not measured' : `${result.version}: ${verdictNames.get(result.valid)}`;
+  const control = controlOf(row);
+  const result = loadResult(control);
+  if (result?.repeats !== control.loadFind().command) {
+    return 'not measured';
+  }
+  return `${result.version}: [${verdictNames.get(result.valid)}](found/track-record/${control.name}.json)`;
 }
