@@ -78,7 +78,7 @@ async function runCase(testCase) {
     const verdict = verdictNames.get(run.valid);
     const swarmSize = run.simulations === undefined ? '' : `${run.simulations} runs, `;
     const seconds = Math.round((Date.now() - startMs) / 1000);
-    print(`${testCase.name}, seed ${seed}: ${verdict} (${swarmSize}${seconds} s). ${run.summary.slice(0, 100)}`);
+    print(`${testCase.name}, seed ${run.seed}: ${verdict} (${swarmSize}${seconds} s). ${run.summary.slice(0, 100)}`);
     if (testCase.accepts?.[verdict] !== undefined) {
       print(`  Accepted: ${testCase.accepts[verdict]}`);
     }

@@ -13,7 +13,7 @@ export default defineSystem({
   name: 'hashicorp-raft',
   options: {
     version: {
-      summary: 'the release, or a copy in which three known bugs are fixed, which needs `patch`',
+      summary: 'the release, or a copy in which four known bugs are fixed, which needs `patch`',
       default: '1.7.3',
       values: ['1.7.3', 'patched'],
     },

@@ -115,7 +115,7 @@ export const rows = [
       first:
         'Not reached. None of 77 snapshot requests came during a download. The transfers were short, and no connection was reset in one.',
       final:
-        'Not reached. The only attempt at a reset came 2 s before the transfer, and hit nothing. Such an attempt is now repeated. A sure hit needs a status that shows the transfer.',
+        'Not reached. The only attempt at a reset came 2 s before the transfer, and hit nothing. Such an attempt is now repeated, and the same run then found the bug. We did not repeat the nightly run.',
     },
   },
   {

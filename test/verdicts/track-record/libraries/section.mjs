@@ -85,6 +85,15 @@ That first run found **stale reads in openraft 0.9.7**, which are none of the te
 
 Since its first nightly run, the SOFAJRaft example claims to survive \`network\`, and its status has \`boot\`, \`membersCommitted\` and the roles of a joint configuration. After a trial run, we narrowed the signature of #1188 to a node that restarted before the others contradicted it. Reading the source, not a run, showed [a stale read in SOFAJRaft 1.4.1](found/sofajraft.md).
 
+The repairs changed once more after the final nightly runs, and before the controls: two steps that served one variant each now apply to all. We repeated the six runs that had found a bug by a repair, and each was invalid again in the same way. After that, the steps got stricter checks of their effect. The controls were planned as nightly runs, and became single runs before any was measured. For the race of #695, one valid run is weak evidence.
+
+**The first control of #697 was invalid**, because of a fourth bug of hashicorp/raft, which [#205](https://github.com/hashicorp/raft/issues/205) describes. A deposed leader took a snapshot while it had more uncommitted entries than \`TrailingLogs\` (50 in the example), and so deleted the snapshot's last entry from its log. It then rejected every append that followed this entry. We added a patch for that, and repeated this control.
+
+Two invalid runs of the final nightly run of openraft 0.9.7 match none of the ten. We took their causes from the logs and the source:
+
+- One of five nodes stopped storing entries after a snapshot request. That fits [8b62c797](https://github.com/databendlabs/openraft/commit/8b62c797), fixed in 0.9.9: the response to a needless snapshot blocks all later commands. The same run is valid on 0.9.26.
+- A restarted leader served a stale read. It had sent a commit index to its followers, and crashed before it stored that index.
+
 ${nightlyTable(libraryCases)}`;
 }
 
