@@ -94,7 +94,7 @@ it.for([
 });
 
 it('credits the case that leaves a follower stuck beyond the time limit', { tags: 'slow' }, async () => {
-  const args = `run --backend sim --seed 1 --system test/verdicts/accuracy/systems/snapshots.mjs --option style=bad-stale-tail
+  const args = `run --backend sim --seed 2 --system test/verdicts/accuracy/systems/snapshots.mjs --option style=bad-stale-tail
     --rate 60 --concurrency 18 --time-limit 40 --nemesis partition:case=snapshot-inside-tail --json --runs-dir`;
   const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
   expect(JSON.parse(stdout).hardCases).toContainEqual(
