@@ -49,7 +49,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'found/npm.md': 'Reports: npm packages',
     'found/pysyncobj.md': 'Report: PySyncObj',
     'found/raft-lite.md': 'Report: raft-lite',
-    'found/sofajraft.md': 'Report: SOFAJRaft',
+    'found/sofajraft.md': 'Reports: SOFAJRaft',
     'mistakes.md': 'Planted mistakes',
     'reference/fault-table.md': 'Faults on five systems',
     'benchmarks.md': 'Benchmarks',

@@ -13,7 +13,7 @@ import * as signatures from './signatures.mjs';
 export const libraries = {
   'hashicorp-raft': { broken: '1.7.3', control: 'patched' },
   openraft: { broken: '0.9.7', control: '0.9.26', newest: '0.10.2' },
-  sofajraft: { broken: '1.3.7', control: '1.4.1', newest: '1.4.1' },
+  sofajraft: { broken: '1.3.7', control: '1.4.1', newest: '1.4.1', newestBug: 'see docs/found/sofajraft.md' },
 };
 
 export const rows = [

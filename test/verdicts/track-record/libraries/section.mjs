@@ -11,11 +11,11 @@ const commandOf = (system, version, minutes) =>
   `raft-chaos nightly --system examples/rafts/${system}/system.ts --option version=${version} --budget ${minutes}m`;
 
 function caseOf(stage, system, version = libraries[system].broken) {
-  const { broken, newest } = libraries[system];
+  const { broken, newest, newestBug } = libraries[system];
   return {
     name: `${stage}/${system}-${version}`,
     is: version === broken ? 'broken' : 'correct',
-    accepts: { miss: 'the table explains each miss' },
+    accepts: { miss: 'the table explains each miss', invalid: version === newest ? newestBug : undefined },
     command: commandOf(system, version, version === newest ? newestMinutes : maxMinutes),
     version,
     rows: rows.filter((row) => row.system === system),
@@ -92,7 +92,9 @@ The repairs changed once more after the final nightly runs, and before the contr
 Two invalid runs of the final nightly run of openraft 0.9.7 match none of the ten. We took their causes from the logs and the source:
 
 - One of five nodes stopped storing entries after a snapshot request. That fits [8b62c797](https://github.com/databendlabs/openraft/commit/8b62c797), fixed in 0.9.9: the response to a needless snapshot blocks all later commands. The same run is valid on 0.9.26.
-- A restarted leader served a stale read. It had sent a commit index to its followers, and crashed before it stored that index.
+- A restarted leader served a stale read. It had sent a commit index to its followers, and crashed before it stored that index. [#1511](https://github.com/databendlabs/openraft/issues/1511) is related. 0.9.26 has the same order in its source, but two runs with about 60 crashes of its leader were valid.
+
+**The newest versions** got ${newestMinutes} minutes each. openraft 0.10.2 was valid. In SOFAJRaft 1.4.1, [reads on a follower block its elections](found/sofajraft.md), for which we found no report. hashicorp/raft 1.8.0 was not available to us. Tests ran beside these two nightly runs, mostly at the lowest priority.
 
 ${nightlyTable(libraryCases)}`;
 }
