@@ -4,9 +4,10 @@ import type { Random } from '../../base/random.ts';
 import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { kindOf } from '../../system/kind.ts';
-import { allowedFaults, withNemesisOptions } from './allowed-faults.ts';
+import { allowedFaults, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
 import { isLimitedCrash } from './dense.ts';
 import { hasSpareReplica, machineCountOf, type Plan, type ScenarioRun } from './scenario.ts';
+import { plainActions } from './single-runs.ts';
 
 export function mixed(run: ScenarioRun): Plan {
   const { timeLimitMs = 10_000 } = run.given;
@@ -21,12 +22,29 @@ export function heavyLoad(run: ScenarioRun): Plan | null {
   return { nemeses: overlappingFaults(run, timeLimitMs), timeLimitMs, rate: run.random.pick([200, 400]) };
 }
 
-/** Liveness is checked only during a fault that outlasts a failover. A light load suffices. */
+/**
+ * Liveness is checked only during a fault that outlasts a failover. A light load suffices.
+ *
+ * The operator's actions run before the first fault. The closing phase demands an action only
+ * where it has worked, so it would otherwise miss one that this fault breaks for good.
+ */
 export function calm(run: ScenarioRun): Plan {
   const { timeLimitMs = 30_000 } = run.given;
-  const chosen = shuffledFaults(run).slice(0, 1);
-  const nemeses = chosen.map((spec) => schedule(run, spec, [6000, 10_000, 14_000], timeLimitMs));
-  return { nemeses, timeLimitMs, rate: run.random.pick([10, 30]) };
+  const candidates = shuffledFaults(run);
+  const chosen = candidates.find(({ name }) => name !== 'action') ?? candidates[0];
+  const faults = chosen === undefined ? [] : [schedule(run, chosen, [6000, 10_000, 14_000], timeLimitMs)];
+  const load = { timeLimitMs, rate: run.random.pick([10, 30]) };
+
+  const actions = run.given.timeLimitMs === undefined ? plainActions(run, 0.25) : [];
+  if (chosen === undefined || chosen.name === 'action' || !isSchedulable(chosen) || actions.length === 0) {
+    return { nemeses: faults, ...load };
+  }
+  const switchS = 3;
+  const nemeses = [
+    ...actions.map((spec) => withNemesisOptions(spec, { until: switchS })),
+    ...faults.map((spec) => withNemesisOptions(spec, { from: switchS })),
+  ];
+  return { nemeses, ...load };
 }
 
 /**

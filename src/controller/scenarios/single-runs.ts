@@ -177,7 +177,7 @@ export function interruptedActions(run: ScenarioRun): Plan {
 }
 
 /** Returns actions to run beside other faults, such as a compaction while a replica is behind. */
-function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
+export function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
   return allowedActions(run).map(({ options: { before, after, nth, ...options } }) =>
     nemesisSpec('action', { ...options, fault: 'none', ...repeatSchedule(run, everyS, 0.1) }),
   );

@@ -48,6 +48,14 @@ it('gives a replicated system the dense faults that it survives, and a lone node
   expect(namesIn({ system, nodeCount: 1 })).not.toContain('short-faults');
 });
 
+it("runs the operator's actions before the first long fault, so that they are demanded afterwards", () => {
+  const system = systemWith({ survives: ['pause'], actions: { compact: async () => undefined } });
+  expect(swarmOf({ system }).find(({ scenario }) => scenario === 'calm')?.nemeses).toMatchObject([
+    { name: 'action', options: { fault: 'none', until: '3' } },
+    { name: 'pause', options: { from: '3' } },
+  ]);
+});
+
 it("gives any system with the built-in node's capabilities its scenarios, in the same mix", {
   tags: 'integration',
 }, () => {
