@@ -105,8 +105,21 @@ describe('subjects', () => {
       write('first', 'b', 'no', 5);
 
       const written = readFileSync(page, 'utf8');
-      expect(written.slice(0, original.length)).toBe(original);
-      expect(written.slice(original.length).match(/(?<=seed )\d/g)).toEqual(['4', '3', '5', '2']);
+      const [, added = ''] = written.split(original.slice(original.indexOf('\n## ')));
+      expect(added.match(/(?<=seed )\d/g)).toEqual(['4', '3', '5', '2']);
+    });
+  });
+
+  it('lead the page with a dated result, in which a failed control is no find', async () => {
+    const { writeSubjectRow } = await load('page');
+    await withDirectory(async (folder) => {
+      const page = join(folder, 'mistakes.md');
+      const verdicts = { none: ['invalid'], late: ['valid', 'invalid'], missed: ['unknown', 'error'] };
+      for (const [name, ofSeeds] of Object.entries(verdicts)) {
+        const trials = ofSeeds.map((verdict, seed) => ({ verdict, seed }));
+        writeSubjectRow(page, 'hashicorp', Object.keys(verdicts), { name, traces: 'yes', summary: 'a | b', trials });
+      }
+      expect(readFileSync(page, 'utf8')).toMatch(/\*\*1 of 2\*\* with traces, .* was not valid\*\* \| \d{4}-/);
     });
   });
 

@@ -53,6 +53,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'mistakes.md': 'Planted mistakes',
     'reference/fault-table.md': 'Faults on five systems',
     'benchmarks.md': 'Benchmarks',
+    'method.md': 'How we measured',
   },
 };
 

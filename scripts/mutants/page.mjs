@@ -3,51 +3,106 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { mistakes } from './planted.mjs';
 
-const introduction = `# Mistakes that the swarm finds
-
-How soon does the default swarm (\`raft-chaos run --backend sim --seeds 1000\`) find a mistake in the Raft library? \`npm run mutants\` measures it and writes this page.
-
-A mutant is **found** if a run fails with that mutant alone, and the same seed is valid without it. A run fails if it is invalid, ends with an error instead of a verdict,
-or loops endlessly. An unknown verdict is no find, and neither is a run that was stopped for being too slow. **Reached** counts the runs that executed the changed code,
-whether or not it behaved differently. **Events** and **CPU s** are the simulated events and the CPU seconds until the first find, with one figure for each swarm.
-A run that starts within the CPU budget is finished, and counts.
-
-The figures approximate a separate swarm for each mutant, which would take hours:
-
-- All mutants are switches in one build. Each has the first two runs that reach it to itself. After that, those that do not overlap share runs, and each is charged
-  the whole cost of the run. A failure is attributed by replaying its seed with fewer mutants. Those replays and the start of a process are not charged.
-- A mutant can mask another, for example by disabling snapshots, or shift a run so that a failure does not recur alone. So those that change at least half of their own
-  histories are kept apart from the rest, in groups that are drawn anew for each seed. Sharing can still delay or lose a find, but it cannot invent one.
-  To measure a mutant alone, name it: \`npm run mutants -- votes-twice\`.
-`;
-
-const handWrittenText = `Realistic mistakes, most of them known from public reports of other implementations. The command fails if a swarm misses one, with three exceptions.
-Only some swarms find \`slow-leader-takes-all\` and \`stop-picks-longest-log\` within the budget. None has found \`configurations-compared-by-index\`, which only a test in \`test/raft/members.test.ts\` covers.
-`;
-
-const subjectsText = `These subjects use only the documented fields of a system, and get only default commands, so their figures show what users get.
-\`npm run mutants -- --subject NAME\` measures one of [them](../scripts/mutants/subjects). The mistake \`none\` is the control, and must be valid.
-
-- A Node.js program gets a swarm for each mistake, on one core, until a run is invalid or the CPU budget is spent. The start of the swarm's processes is charged too.
-  The run counts as invalid only if it is valid without the mistake.
-- Any other program gets a plain \`raft-chaos run\` in Docker, and one with a second seed unless the first is invalid.
-`;
-
-const swarmColumns = ['', 'reached', 'found', 'events', 'CPU s', 'anomaly (scenario)'];
-const subjectColumns = ['mistake', 'traces', '', 'verdict', 'anomaly (scenario)', 'cause'];
-
-/** The page has its sections in this order. Those of the subjects follow. */
+/** The page has its sections in this order. Those of any other subjects follow. */
 const headings = {
-  handWritten: '## Hand-written mistakes',
-  mechanical: '## Mechanical mutants',
-  singleRuns: '## Single runs',
-  subjects: '## Other systems',
+  hashicorp: 'hashicorp/raft',
+  textbook: 'A textbook Raft',
+  'library-app': 'An application on our library',
+  handWritten: 'Hand-written mistakes in our library',
+  mechanical: 'Mechanical mutants of our library',
+  singleRuns: 'Single runs of the mutants that swarms found',
 };
+
+const subjectTexts = {
+  hashicorp:
+    "The mistakes are planted in a copy of HashiCorp's Go library, and of [our example server](../examples/rafts/hashicorp-raft). Each gets a plain `raft-chaos run` in Docker, and a second seed unless the first is invalid.",
+  textbook:
+    'We wrote [this Raft](../examples/rafts/textbook) in JavaScript from the paper, and test it as a user would. Each mistake gets a default swarm, until a run is invalid or the CPU budget is spent.',
+  'library-app':
+    'The Raft library is unchanged, and the application misuses it. Each mistake gets a default swarm, until a run is invalid or the CPU budget is spent.',
+};
+
+const handWrittenText = `Most of these mistakes are known from public reports about other implementations. Each gets default swarms (\`raft-chaos run --backend sim --seeds 1000\`), which check Raft's invariants after every step.
+
+**Reached** counts the runs that executed the changed code, and **found** the swarms that found the mistake. **Events** and **CPU s** are the simulated events and the CPU seconds until then, for each swarm.
+
+\`npm run mutants\` fails if a swarm misses a mistake, with three exceptions. Only some swarms find \`slow-leader-takes-all\` and \`stop-picks-longest-log\` within the budget.
+None has found \`configurations-compared-by-index\`, which only a test in \`test/raft/members.test.ts\` covers.
+`;
+
+const swarmColumns = ['change', 'reached', 'found', 'events', 'CPU s', 'anomaly (scenario)'];
+const subjectColumns = ['name', 'traces', 'change', 'verdict', 'anomaly (scenario)', 'cause'];
+const controlCell = '`none`';
+
+function introductionOf(sections) {
+  const rows = sections.map(([heading, text]) => {
+    const anchor = heading.toLowerCase().replaceAll('/', '').replaceAll(' ', '-');
+    return lineOf([`[${heading}](#${anchor})`, resultOf(heading, recordsOf(text)), datesOf(text)]);
+  });
+  return `# Planted mistakes
+
+We plant mistakes in Raft implementations, one at a time, and count how many raft-chaos finds with its default commands.
+
+${tableOf(['where', 'found', 'measured'], rows)}
+The figures for hand-written mistakes, in all implementations, are **after tuning**: we knew these mistakes while we developed the scenarios and checks.
+[Traces](reference/raft-traces.md) are optional log lines in which a node reports its votes and commits. A *swarm* is a series of simulated runs with varied faults.
+
+\`npm run mutants\` writes this page. [How we measured](method.md#planted-mistakes) says what counts as found.
+`;
+}
+
+/** Sums up a section from its table, which also has the rows that were measured earlier. */
+function resultOf(heading, records) {
+  if (heading === headings.handWritten || heading === headings.mechanical) {
+    const found = records.filter(({ found }) => !found.startsWith('0 '));
+    const rare = found.filter(({ found }) => !/^(\d+) of \1$/.test(found));
+    const note = rare.length > 0 ? `, of which ${rare.length} only by some swarms` : '';
+    return `**${found.length} of ${records.length}**${note}`;
+  }
+  if (heading === headings.singleRuns) {
+    const inDocker = records.filter(({ Docker }) => Docker !== '');
+    return [...shareOf(records, 'simulator', 'in the simulator'), ...shareOf(inDocker, 'Docker', 'in Docker')].join(
+      ', ',
+    );
+  }
+
+  const labels = { yes: 'with traces', no: 'without traces', '': '' };
+  const shares = Object.entries(labels).flatMap(([value, label]) => {
+    const planted = records.filter(({ name, traces }) => name !== controlCell && traces === value);
+    return shareOf(planted, 'verdict', label);
+  });
+  const controls = records.filter(({ name }) => name === controlCell);
+  const hasFailedControl = controls.some(({ verdict }) => /(invalid|unknown|error) \(seed/.test(verdict));
+  return [...shares, ...(hasFailedControl ? ['**the correct version was not valid**'] : [])].join(', ');
+}
+
+/** Says how many of the records have an invalid run in the column, unless there are no records. */
+function shareOf(records, column, label) {
+  const invalid = records.filter((record) => /^invalid|; invalid \(seed/.test(record[column]));
+  return records.length === 0 ? [] : [`**${invalid.length} of ${records.length}** ${label}`.trim()];
+}
+
+/** Parses the table of a section into an object for each row, whose keys are the column names. */
+function recordsOf(text) {
+  const lines = text.split('\n').filter((line) => line.startsWith('| '));
+  const [columns, , ...rows] = lines.map((line) => line.slice(2, -2).split(' | '));
+  return rows.map((cells) => Object.fromEntries(columns.map((column, index) => [column, cells[index]])));
+}
+
+/** A section has one date, or one in each row if its rows can be measured separately. */
+function datesOf(text) {
+  const dates = text.match(/\d{4}-\d\d-\d\d/g).sort();
+  return [...new Set([dates[0], dates.at(-1)])].join(' to ');
+}
+
+function today() {
+  return new Date().toISOString().slice(0, 10);
+}
 
 export function writeMistakes(path, results) {
   updateSection(path, headings.handWritten, (old) => {
     const keys = mistakes.map(({ name }) => [`\`${name}\``]);
-    return `${handWrittenText}\n${tableOf(['mistake', ...swarmColumns], mergeRows(keys, results.map(rowOf), old))}`;
+    return `${handWrittenText}\n${mergedTableOf(['mistake', ...swarmColumns], keys, results.map(rowOf), old)}`;
   });
 }
 
@@ -57,7 +112,7 @@ export function writeMechanical(path, results, { sample, total, firstSeeds, cpuS
   const section = `Sample ${sample}: ${results.length} of the ${total} mutants that [Stryker](https://stryker-mutator.io) makes of the compiled library, to which the line numbers refer.
 Left out are only message texts (strings with a word next to a space), and the two files for TLS certificates and the real machine's ports. Many of the rest are harmless.
 
-Found in ${cpuS} CPU seconds each: **${found.join(', ')}** (first seeds: ${firstSeeds.join(', ')}; groups: ${groups}). Never reached: ${unreached}.
+Found in ${cpuS} CPU seconds each: **${found.join(', ')}** (first seeds: ${firstSeeds.join(', ')}; groups: ${groups}). Never reached: ${unreached}. Measured on ${today()}.
 
 ${tableOf(['mutant', ...swarmColumns], results.map(rowOf).sort())}`;
   updateSection(path, headings.mechanical, () => section);
@@ -67,7 +122,7 @@ export function writeSingleRuns(path, results, { sample, size, seed }) {
   const cellOf = (trial) => [trial?.verdict, trial?.anomaly].filter(Boolean).join(': ');
   const rows = results.map(({ name, sim, docker }) => lineOf([`\`${name}\``, cellOf(sim), cellOf(docker)]));
   const section = `Swarms found ${results.length} of the ${size} mechanical mutants of sample ${sample}. Each of those got one \`raft-chaos run --nemesis partition --seed ${seed}\`, which is valid without a mutant.
-${summarizeSingleRuns(results)}
+${summarizeSingleRuns(results)} Measured on ${today()}.
 
 ${tableOf(['mutant', 'simulator', 'Docker'], rows)}`;
   updateSection(path, headings.singleRuns, () => section);
@@ -87,8 +142,13 @@ export function summarizeSingleRuns(results) {
 /** `names` lists all mistakes of the subject, in the order of their rows. */
 export function writeSubjectRow(path, subject, names, row) {
   const keys = names.flatMap((name) => ['yes', 'no', ''].map((traces) => [`\`${name}\``, traces]));
-  updateSection(path, headings.subjects, () => subjectsText);
-  updateSection(path, `### ${subject}`, (old) => tableOf(subjectColumns, mergeRows(keys, [subjectRowOf(row)], old)));
+  const command = `\`npm run mutants -- --subject ${subject}\` measures this table.`;
+  const text = [subjectTexts[subject], command].join('\n').trim();
+  updateSection(
+    path,
+    headings[subject] ?? subject,
+    (old) => `${text}\n\n${mergedTableOf(subjectColumns, keys, [subjectRowOf(row)], old)}`,
+  );
 }
 
 export function subjectRowOf({ name, traces = '', summary, trials }) {
@@ -106,21 +166,26 @@ function describeTrial({ verdict, seed, runs, unknown, cpuS, summary }) {
 
 /** Replaces the text below a heading by `update(oldText)`. Adds the section if it is missing. */
 function updateSection(path, heading, update) {
-  const [, ...parts] = (existsSync(path) ? readFileSync(path, 'utf8') : '').split(/\n(#{2,3} .*)\n\n/);
+  const [, ...parts] = (existsSync(path) ? readFileSync(path, 'utf8') : '').split(/\n## (.*)\n\n/);
   const sections = new Map(Object.values(headings).map((known) => [known, '']));
   for (let index = 0; index < parts.length; index += 2) {
     sections.set(parts[index], parts[index + 1]);
   }
   sections.set(heading, update(sections.get(heading) ?? ''));
 
-  const texts = [...sections].filter(([, text]) => text !== '').map((section) => section.join('\n\n'));
-  writeFileSync(path, [introduction, ...texts].join('\n'));
+  const measured = [...sections].filter(([, text]) => text !== '');
+  const texts = measured.map((section) => `## ${section.join('\n\n')}`);
+  writeFileSync(path, [introductionOf(measured), ...texts].join('\n'));
 }
 
-/** Returns the new row for each key, or else the old one. A key is the first cells of a row. */
-function mergeRows(keys, newRows, oldText) {
-  const lines = [...newRows, ...oldText.split('\n')];
-  return keys.flatMap((key) => lines.find((line) => line.startsWith(lineOf(key))) ?? []);
+/**
+ * Returns a table with a row for each key: the new one with today's date, or else the old one. A
+ * key is the first cells of a row.
+ */
+function mergedTableOf(columns, keys, newRows, oldText) {
+  const lines = [...newRows.map((row) => `${row} ${today()} |`), ...oldText.split('\n')];
+  const rows = keys.flatMap((key) => lines.find((line) => line.startsWith(lineOf(key))) ?? []);
+  return tableOf([...columns, 'measured'], rows);
 }
 
 function tableOf(columns, rows) {

@@ -1,5 +1,5 @@
 // Measures which mistakes default commands find in a subject: a system that uses only documented
-// fields. The text in page.mjs explains the method.
+// fields. docs/method.md explains the method.
 //
 // A module in subjects/ exports `mistakes`, each with a `name` and a `summary`. Its function
 // `plant(folder)` resolves to the path of a system module. That system has the option `mistake`,
