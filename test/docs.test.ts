@@ -58,6 +58,8 @@ const raftErrors = [
 const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, readonly string[]]>>>> = {
   'ARCHITECTURE.md': {
     'source folders': [(page) => captured(page, /^src\/([\w-]+)\/ /gm), foldersIn('src')],
+  },
+  '.github/CONTRIBUTING.md': {
     dependencies: [table('| dependency |'), Object.keys(manifest.dependencies)],
     'development dependencies': [table('| for development |'), Object.keys(manifest.devDependencies)],
   },
