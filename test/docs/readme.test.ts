@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
-import { pageAt, root, rowsOf } from '../support/pages.ts';
+import { captured, pageAt, root } from '../support/pages.ts';
 import { preparation, readme, runInClone, runStep, stepsOf } from './readme-commands.ts';
 
 const [main, tests, bug, nightly, install] = readme;
@@ -15,7 +15,9 @@ describe('the README', () => {
   });
 
   it('names the systems with new bugs', () => {
-    const systems = rowsOf(pageAt('docs/found.md'), '| system |').map(([cell = '']) => cell.split(',')[0]?.trim());
+    const [, newBugs = ''] = pageAt('docs/found.md').split('\n## ');
+    const systems = captured(newBugs, /^### ([^,\n]+)/gm);
+    expect(systems).not.toEqual([]);
     for (const system of systems) {
       expect(pageAt('README.md')).toContain(`**${system}**`);
     }

@@ -2,10 +2,11 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { needsChromium } from '../support/needs.ts';
-import { pageAt } from '../support/pages.ts';
+import { pageAt, rowsOf } from '../support/pages.ts';
 import { foundSuite, runSuite, writeSuite } from './fixtures.ts';
 
 const results = join(import.meta.dirname, '../../docs/found/results');
+const pages = ['found.md', 'method.md'];
 
 /** The suite with only those seeds for which it has a stored run, so that nothing is started. */
 const storedSuite = `${foundSuite.replace('export default', 'const suite =')}
@@ -25,27 +26,23 @@ function runWithEdit(part: string, change: object, filters = ['lowdb']) {
   const stored = JSON.parse(readFileSync(join(results, 'lowdb.json'), 'utf8'));
   stored[part] = stored[part].map((run: object) => ({ ...run, ...change }));
   writeFileSync(join(folder, 'lowdb.json'), JSON.stringify(stored));
-  return { ...runSuite(folder, filters), page: readFileSync(join(folder, 'found.md'), 'utf8') };
+  return { ...runSuite(folder, filters), page: pages.map((page) => readFileSync(join(folder, page), 'utf8')).join('') };
 }
 
-it('has written docs/found.md from the stored runs', () => {
+it('has written both pages from the stored runs', () => {
   const folder = writeSuite(storedSuite);
   cpSync(results, folder, { recursive: true });
   expect(runSuite(folder)).toMatchObject({ status: 0, stderr: '' });
-  expect(readFileSync(join(folder, 'found.md'), 'utf8')).toBe(pageAt('docs/found.md'));
+  for (const page of pages) {
+    expect(readFileSync(join(folder, page), 'utf8')).toBe(pageAt(`docs/${page}`));
+  }
 });
 
-it('has every measured row in one table, and the bugs without a report first', () => {
-  const [tables = '', commands = ''] = pageAt('docs/found.md').split('## Commands');
-  expect(tables.match(/ \| \d+ of \d+(, \d+ s)? \| /g)).toHaveLength(commands.split('`raft-chaos run').length - 1);
-  const sections = tables.split('\n## ').slice(1);
-  expect(sections.map((section) => section.includes('not yet reported upstream'))).toEqual([
-    true,
-    false,
-    false,
-    false,
-    false,
-  ]);
+it('has a command for every measured row, and the bugs without a report first', () => {
+  const sections = pageAt('docs/found.md').split('\n## ').slice(1, 4);
+  const rows = rowsOf(pageAt('docs/method.md'), '| stored runs |');
+  expect(sections.join().match(/^npx raft-chaos run /gm)).toHaveLength(rows.length);
+  expect(sections.map((section) => section.includes('[draft report]'))).toEqual([true, false, false]);
 });
 
 it.each([
@@ -92,6 +89,6 @@ it.runIf(chromium)('measures a simulated row, and does not repeat finished runs'
   const resumed = runSuite(folder, ['lowdb'], env);
   expect(resumed).toMatchObject({ status: 0, stderr: '' });
   expect(resumed.stdout.match(/^lowdb\/bug, .* 0 s\)/gm)).toHaveLength(3);
-  const page = readFileSync(join(folder, 'found.md'), 'utf8');
+  const page = readFileSync(join(folder, 'method.md'), 'utf8');
   expect(page).toMatch(/\| [1-3] of 3, \d+ s \| 2 of 2 valid \(10 simulations each\); safe \| yes \|/);
 });

@@ -1,6 +1,6 @@
 /**
  * A replicated list on raft-lite 0.2.7, the Rust library that this project's own is modelled on. It
- * has three bugs and a weakness (docs/found.md):
+ * has three bugs and a weakness (docs/found/raft-lite.md):
  *
  *   npx raft-chaos run --system examples/rafts/raft-lite/system.ts --seeds 5
  *

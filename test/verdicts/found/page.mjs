@@ -1,22 +1,28 @@
+// Writes the text of docs/found.md, and the tables of docs/method.md.
 import { isFind } from '../case.mjs';
-import { etcdSection } from '../track-record/etcd/section.mjs';
-import { librarySection } from '../track-record/libraries/section.mjs';
+import { etcdSection, etcdTables } from '../track-record/etcd/section.mjs';
+import { librarySection, libraryTables } from '../track-record/libraries/section.mjs';
+import { commandBlock, table } from '../track-record/results.mjs';
 import { commandOf, defaultSeeds, findingDefault, optionArgs } from './cases.mjs';
 
-/** Its control differs in the load, not in an option of the system, so it is no row. */
-const natsNightly =
-  '**NATS 2.15.3.** A default nightly run found that a deposed leader repairs its log too slowly for a majority to commit. [The draft](found/nats.md) has the command and its control, and a replica that keeps a hole after damage to its files.';
+/** These bugs are no rows, because no option of their system makes a control. */
+const otherNewBugs = `### NATS 2.15.3
 
-/**
- * The tables of the page, each with the `standing` of its rows. A row that has no report has no
- * standing.
- */
+A deposed leader repairs its log so slowly that a majority cannot commit. A default nightly run found this.
+[The draft report](found/nats.md) has the command and its control, and also describes a replica that keeps a hole after damage to its files.
+
+### SOFAJRaft 1.4.1
+
+Reads on a follower block its elections while the leader is unreachable. A default nightly run found this.
+[The draft report](found/sofajraft.md) has a program that reproduces it, and also describes a stale read that we found by reading the source.`;
+
+/** A section lists the rows with one of its `standings`. A row without a report has none. */
 const sections = [
   {
     title: 'Bugs that were not known before',
-    text: 'We found no public report of these, which does not prove that there is none.',
+    text: 'We found no public report of these, which does not prove that there is none. They are not yet reported upstream.',
     standings: [undefined],
-    closing: [natsNightly],
+    closing: [otherNewBugs],
   },
   {
     title: 'Known bugs',
@@ -30,27 +36,15 @@ const sections = [
   },
 ];
 
-/**
- * Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was
- * never run are left out.
- */
-export function pageOf(all) {
-  const rows = all.filter(({ bug }) => bug.length > 0);
-  const found = rows.filter((row) => row.bug.some((run) => isFind(row, run)));
-  const runs = rows.flatMap((row) => [...row.bug, ...row.control]);
-  const systems = new Set(found.map(({ system }) => system.split(' ')[0]));
-  const byDefault = rows.filter((row) => findingDefault(row, row) !== undefined);
-  const tried = rows.filter((row) => row.default.length > 0);
-  const simulated = byDefault.filter(({ simulations }) => simulations !== undefined);
-  const apart = tried.filter(({ isKeptApart }) => isKeptApart);
+/** Returns the text of docs/found.md. Each row comes with its measured runs. */
+export function pageOf(rows) {
   return `# Bugs of real systems
 
-${found.length} anomalies of ${systems.size} systems, each found by one command. The systems are unmodified, unless a row says otherwise. Default runs were tried on ${tried.length} and find ${byDefault.length}, of which ${simulated.length} are simulated.
-[The tutorial](tutorials/find-the-cause.md) shows how to follow an anomaly to its cause. \`npm run verdicts -- found\` writes this page from [its runs](found/results).
+raft-chaos has found [new bugs](#bugs-that-were-not-known-before), [known bugs](#known-bugs) and [surprising but documented behaviour](#documented-behaviour) in the systems below.
+We also tried it on lists of public bugs in [Raft libraries](#the-track-record-on-raft-libraries) and in [etcd](#etcds-track-record). The systems are unmodified, unless a heading says otherwise.
 
-- **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
-- **control**: the same command with a version or a setting that lacks this anomaly. It is called **safe** only if it is also valid in all five default runs, which inject other faults. A few valid runs do not prove it correct.
-- **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control is valid. The scenarios were tuned on most rows, but not on those marked "kept apart" (found: ${apart.filter((row) => byDefault.includes(row)).length} of ${apart.length}). Several modules shorten failure detection to seconds, so that short faults have an effect.
+To reproduce an anomaly, run its command in [a built clone](#what-the-commands-need). Its *control* is the same command with a version or a setting that lacks the anomaly.
+Many commands have faults that we chose for their bug; [How we measured](method.md#bugs-of-real-systems) says what default runs find.
 
 ${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
 
@@ -58,28 +52,69 @@ ${librarySection()}
 
 ${etcdSection()}
 
-## Commands
+## What the commands need
 
-In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/services/notes\`, or \`test/verdicts/npm-bugs/services\`. Old versions need micromamba, NATS needs Go, pysyncobj pip, raft-lite Cargo, and Elasticsearch, Hazelcast and Kafka need Maven.
+- Run \`npm install\` in a clone, and also \`npm run redis\` for simulations with Redis. Commands without \`--backend sim\` need Docker.
+- A simulated example needs its packages, as in \`npm ci --prefix examples/services/notes\`. Those in \`test/verdicts/npm-bugs\` need \`npm ci --prefix test/verdicts/npm-bugs/services\`.
+- Old versions of databases need micromamba, and pysyncobj needs pip. NATS and hashicorp/raft need Go, raft-lite and openraft need Cargo, and Elasticsearch, Hazelcast, Kafka and SOFAJRaft need Maven.
 
-| row | command | the control has |
-| --- | --- | --- |
-${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}${row.settings === undefined && row.scenario > 1 ? ' --seeds 1' : ''}\` | \`${row.controlSettings ?? optionArgs(row.correction).join(' ')}\` |`).join('\n')}
+In Docker, a seed repeats the faults but not the timing, so a command may take several tries. [Find the cause](tutorials/find-the-cause.md) shows how to read its report.
+
+\`npm run verdicts -- found\` writes this page from [the stored runs](found/results).
 `;
 }
 
-/** Returns a section's heading, table and notes, or nothing if it has no rows. */
+/** Renews the generated blocks in the text of docs/method.md. The rest is written by hand. */
+export function withTables(methodText, rows) {
+  const blocks = { runs: runsOf(rows), ...libraryTables(), ...etcdTables() };
+  return methodText.replaceAll(/(<!-- generated: (\w+) -->).*?(<!-- end -->)/gs, (_, start, name, end) =>
+    [start, blocks[name], end].join('\n\n'),
+  );
+}
+
+function runsOf(rows) {
+  const found = rows.filter((row) => findsOf(row).length > 0);
+  const runs = rows.flatMap((row) => [...row.bug, ...row.control]);
+  const systems = new Set(found.map(({ system }) => system.split(' ')[0]));
+  const byDefault = rows.filter((row) => findingDefault(row, row) !== undefined);
+  const tried = rows.filter((row) => row.default.length > 0);
+  const simulated = byDefault.filter(({ simulations }) => simulations !== undefined);
+  const heldOut = tried.filter(({ isHeldOut }) => isHeldOut);
+  return `The commands found ${found.length} anomalies of ${systems.size} systems. **After tuning, default runs find ${byDefault.length} of ${tried.length}**, and ${simulated.length} of those in the simulator. Of the ${heldOut.length} held-out anomalies, they find ${heldOut.filter((row) => byDefault.includes(row)).length}.
+The runs are from ${range(runs.map(({ day }) => day))}, and had a load average of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core. A machine is busy above 1.
+
+${table(['stored runs', 'system', 'found', 'control', 'default runs'], rows.map(cellsOf))}`;
+}
+
+/** Returns a section's paragraphs, with a heading for each system, or none if it has no rows. */
 function blocksOf({ title, text, standings, closing = [] }, all) {
   const rows = all.filter(({ standing }) => standings.includes(standing));
-  if (rows.length === 0) {
-    return [];
-  }
-  const head = [
-    '| system | anomaly, with its picture | report | found | control | default runs |',
-    `|${' --- |'.repeat(6)}`,
+  const entries = [...new Set(rows.map(({ system }) => system))].flatMap((system) => [
+    `### ${system}`,
+    ...rows.filter((row) => row.system === system).flatMap(entryOf),
+  ]);
+  return rows.length === 0 ? [] : [`## ${title}`, text, ...entries, ...closing];
+}
+
+function entryOf(row) {
+  const finds = findsOf(row);
+  const links = [
+    row.report && `[${row.standing}](${row.report})`,
+    row.draft && `[draft report](found/${row.draft})`,
+    finds.length > 0 && `[picture](found/${row.name}.webp)`,
   ];
-  const notes = new Set(rows.flatMap(({ discovery, unsafe }) => [discovery ?? [], unsafe ?? []].flat()));
-  return [`## ${title}`, text, [...head, ...rows.map(lineOf)].join('\n'), ...notes, ...closing];
+  const seeds = row.settings === undefined && row.scenario > 1 ? ' --seeds 1' : '';
+  const control = row.controlSettings ?? optionArgs(row.correction).join(' ');
+  return [
+    `${row.anomaly} (${links.filter(Boolean).join(', ')})`,
+    commandBlock(`${commandOf(row, 'bug')} --seed ${shownSeed(row)}${seeds}`),
+    `Found in ${finds.length} of ${row.bug.length} tries (${range(row.bug.map(({ day }) => day))}). Control, with \`${control}\`: ${controlCell(row)}.`,
+    ...[row.note, row.unsafe].filter(Boolean),
+  ];
+}
+
+function findsOf(row) {
+  return row.bug.filter((run) => isFind(row, run));
 }
 
 /** The seed of the first run that showed the anomaly, or of the first run if none did. */
@@ -88,27 +123,18 @@ function shownSeed(row) {
   if (row.settings === undefined) {
     return row.scenario ?? 1;
   }
-  return (row.bug.find((run) => isFind(row, run)) ?? row.bug[0]).seed;
+  return (findsOf(row)[0] ?? row.bug[0]).seed;
 }
 
-function lineOf(row) {
-  const finds = row.bug.filter((run) => isFind(row, run));
-  const cells = [
+function cellsOf(row) {
+  const finds = findsOf(row);
+  return [
+    `[${row.name}](found/results/${row.name}.json)`,
     row.system,
-    finds.length === 0 ? row.anomaly : `[${row.anomaly}](found/${row.name}.webp)`,
-    reportCell(row),
     `${finds.length} of ${row.bug.length}${finds.length === 0 ? '' : `, ${median(finds.map(({ seconds }) => seconds))} s`}`,
     `${controlCell(row)}${safetyOf(row)}`,
-    `${defaultCell(row)}${row.isKeptApart ? ' (kept apart)' : ''}`,
+    `${defaultCell(row)}${row.isHeldOut ? ' (held out)' : ''}`,
   ];
-  return `| ${cells.join(' | ')} |`;
-}
-
-function reportCell({ report, standing, draft }) {
-  if (report !== undefined) {
-    return `[${standing}](${report})`;
-  }
-  return `not yet reported upstream${draft === undefined ? '' : ` ([draft](found/${draft}))`}`;
 }
 
 function controlCell({ control, simulations }) {

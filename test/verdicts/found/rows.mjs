@@ -5,9 +5,9 @@
 //   anomaly      in one sentence
 //   kinds        the kinds of anomalies that count as a find
 //   report       a public report, if one is known
-//   standing     what the behaviour is by that report, which selects the table (page.mjs)
+//   standing     what the behaviour is by that report, which selects the section (page.mjs)
 //   draft        without a public report, the draft of one in docs/found/
-//   discovery    a paragraph on how the bug was found
+//   note         a paragraph for those who reproduce it; how it was found belongs in docs/method.md
 //   module, workload, nodes, options
 //                what default runs get too; they get the workload without its options
 //   correction   the options by which the control differs
@@ -18,7 +18,7 @@
 //                of `settings`, and only its default runs get the correction
 //   scenario     the seed of the default run that is tried first, 1 to 5; without settings, that
 //                run is the row's command
-//   isKeptApart  the row was added after the scenarios were made, and neither they nor its module
+//   isHeldOut    the row was added after the scenarios were made, and neither they nor its module
 //                were tuned for default runs to find it
 //   simulations  makes each run a swarm of this many simulations, instead of a run in Docker
 
@@ -39,9 +39,6 @@ const kafka = {
 };
 const natsLoss = {
   kinds: ['lost', 'no-recovery'],
-  discovery:
-    "**NATS's lost stream** shows as `no-recovery`, with reads that return nothing. Its reads may lag, so only a final read would prove a loss, and a node that takes no writes gets none. " +
-    'The row first expected only `lost`, which none of its three runs reported.',
 };
 const notes = {
   module: 'examples/services/notes/system.ts',
@@ -56,10 +53,6 @@ const notes = {
 const pysyncobj = {
   system: 'pysyncobj 0.3.17',
   draft: 'pysyncobj.md',
-  discovery:
-    '**pysyncobj**, the Raft library of Patroni. We read its source before the first run. Five default runs of that time were valid, and found the lost writes ' +
-    'only once the module took early, large snapshots. Default runs were then tuned on them. With that bug fixed, a default run did not recover, which led us to ' +
-    '[three more bugs](found/pysyncobj.md#three-more-bugs). The control has [our patches](../examples/rafts/pysyncobj) for all four.',
   module: 'examples/rafts/pysyncobj/system.ts',
   workload: 'broadcast',
   correction: { version: 'patched' },
@@ -67,11 +60,6 @@ const pysyncobj = {
 const raftLite = {
   system: 'raft-lite 0.2.7, with its other bugs fixed',
   draft: 'raft-lite.md',
-  discovery:
-    '**raft-lite.** We read its source before the first run. The default runs of that time found only the torn tail; the other two bugs took faults ' +
-    'that we chose for them, and default runs were then tuned on all three. The release has all three, and two of them end in a crash at the same line. ' +
-    'So each row runs a copy in which [our patches](../examples/rafts/raft-lite/patches) fix the others, and its control has all patches. ' +
-    'We added a fourth patch after 4 of the first 10 default runs of the control were invalid: our unoptimized build recovered too slowly on an overloaded machine. We do not count that as a bug.',
   module: 'examples/rafts/raft-lite/system.ts',
   workload: 'broadcast',
   correction: { version: 'patched' },
@@ -215,6 +203,7 @@ export const rows = [
   },
   {
     name: 'nats-kills',
+    note: 'The loss shows as `no-recovery`, with reads that return nothing. Reads of NATS may lag, so only a final read would prove a loss, and a node that takes no writes gets none.',
     system: 'NATS 2.10.20',
     anomaly: 'After all servers were killed, the stream is gone with all its messages.',
     ...natsLoss,
@@ -229,6 +218,7 @@ export const rows = [
   },
   {
     name: 'nats-power',
+    note: 'The loss shows as `no-recovery`, as [in version 2.10.20](#nats-21020).',
     system: 'NATS 2.12.1',
     anomaly: 'By default it syncs every two minutes, so a power cut loses messages that it acknowledged as persisted.',
     ...natsLoss,
@@ -252,7 +242,7 @@ export const rows = [
     options: { version: '2.12.1' },
     correction: { version: '2.15.3' },
     settings: '--nemesis none --rate 1000 --time-limit 10 --recovery-timeout 15',
-    isKeptApart: true,
+    isHeldOut: true,
   },
   {
     ...kafka,
@@ -261,10 +251,6 @@ export const rows = [
       'A broker that is killed while it moves a replica to another disk cannot start until it is repaired by hand.',
     kinds: ['node-crash'],
     draft: 'kafka.md',
-    discovery:
-      "**Kafka.** The first default run with actions found it. Kafka's error message foresees this state, but attributes it to a failed disk. " +
-      "We could not search Kafka's own tracker. The module had two log directories then, and now has one by default. " +
-      'The control kills the broker just after the rename. Our first control had one directory, and was unknown in two runs, because it never renames.',
     options: { disks: '2' },
     correction: { disks: '1' },
     settings:
@@ -282,7 +268,7 @@ export const rows = [
     options: { acks: '1' },
     correction: { acks: 'all' },
     settings: `${cutOffLeader} --final-restart none`,
-    isKeptApart: true,
+    isHeldOut: true,
   },
   {
     ...kafka,
@@ -366,7 +352,7 @@ export const rows = [
     // partitions.
     settings: '--nemesis partition:shape=isolate-leader:every=8:for=6 --time-limit 80',
     scenario: 5,
-    isKeptApart: true,
+    isHeldOut: true,
   },
   {
     name: 'zookeeper',
@@ -379,7 +365,7 @@ export const rows = [
     workload: 'register',
     correction: { before: 'write' },
     scenario: 1,
-    isKeptApart: true,
+    isHeldOut: true,
   },
   {
     name: 'rabbitmq',
@@ -436,7 +422,7 @@ export const rows = [
     correction: { version: '7.10.2' },
     settings: '--nemesis partition:shape=isolate-leader:every=10:for=5 --time-limit 45',
     scenario: 1,
-    isKeptApart: true,
+    isHeldOut: true,
   },
   {
     name: 'hazelcast',
@@ -451,7 +437,7 @@ export const rows = [
     correction: { version: '3.12.13' },
     settings: '--nemesis partition:shape=isolate-one:at=3:for=10 --time-limit 20',
     scenario: 1,
-    isKeptApart: true,
+    isHeldOut: true,
   },
   {
     ...notes,
@@ -551,9 +537,6 @@ export const rows = [
     system: 'graphile-worker 0.18.0',
     anomaly: 'A connection reset while a job is completed is an unhandled rejection, which ends the process.',
     kinds: ['node-crash'],
-    discovery:
-      "**graphile-worker's control** first batched completions, and replaced a runner that had stopped. A later measurement found it invalid, because of [a second bug](found/npm.md#graphile-worker-at-its-start), which has no row. " +
-      'Two attempts to repair it failed too: a runner crashed or hung while it stopped. The control now ignores unhandled rejections, and works around the second bug.',
     module: 'test/verdicts/npm-bugs/graphile-newest.mjs',
     workload: 'requests',
     options: { lib: 'newest' },
@@ -593,8 +576,7 @@ export const rows = [
     system: '@dbos-inc/dbos-sdk 5.3.0',
     anomaly: 'Nodes that launch together on an empty database race in their migrations, and a launch fails.',
     kinds: ['node-crash'],
-    discovery:
-      "**DBOS's race** can make all three nodes exit, as it does with seed 6. Such a simulation has no verdict, because a wrong system definition looks the same.",
+    note: 'The race can make all three nodes exit, as it does with seed 6. Such a simulation has no verdict, because a wrong system definition looks the same.',
     module: 'test/verdicts/npm-bugs/dbos.mjs',
     workload: 'set',
     correction: { lib: 'locked' },

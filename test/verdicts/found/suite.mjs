@@ -1,4 +1,5 @@
-// Reproduces the bugs in rows.mjs, runs their controls, and writes docs/found.md.
+// Reproduces the bugs in rows.mjs, runs their controls, and writes docs/found.md and the tables of
+// docs/method.md.
 //
 // The whole suite takes hours. So each run is stored in docs/found/results/ as soon as it has
 // ended, and is not repeated. To measure a row again, delete its file there. Invocations for
@@ -8,7 +9,7 @@ import { availableParallelism, loadavg } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isFind, root, runCommand } from '../case.mjs';
 import { casesOf, findingDefault, measuredOf } from './cases.mjs';
-import { pageOf } from './page.mjs';
+import { pageOf, withTables } from './page.mjs';
 import { rows } from './rows.mjs';
 
 /** A few less than default runs usually find, because a race may be missed by chance. */
@@ -54,8 +55,10 @@ export class FoundSuite {
   };
 
   finish(results) {
-    const measuredRows = rows.map((row) => ({ ...row, ...this.#load(row) }));
+    const measuredRows = rows.map((row) => ({ ...row, ...this.#load(row) })).filter(({ bug }) => bug.length > 0);
     writeAtomically(join(this.#docsFolder, 'found.md'), pageOf(measuredRows));
+    const methodText = readFileSync(join(root, 'docs/method.md'), 'utf8');
+    writeAtomically(join(this.#docsFolder, 'method.md'), withTables(methodText, measuredRows));
 
     const count = measuredRows.filter((row) => findingDefault(row, row) !== undefined).length;
     if (results.length === this.cases.length && count < minRowsFoundByDefault) {

@@ -19,6 +19,11 @@ export function table(headings, rows) {
   return [headings, headings.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
+/** Returns a code block that can be pasted into a shell, which must not expand a `*`. */
+export function commandBlock(command) {
+  return ['```sh', `npx ${command.replaceAll(/\S*\*\S*/g, "'$&'")}`, '```'].join('\n');
+}
+
 export function nightlyTable(cases) {
   const rows = cases.filter(loadResult).map((testCase) => {
     const { day, minutes, counts, unmatched } = loadResult(testCase);
@@ -30,4 +35,4 @@ export function nightlyTable(cases) {
   );
 }
 
-export const describeFind = ({ minute, scenario }) => `minute ${minute} (\`${scenario}\`)`;
+export const describeFind = ({ minute, scenario }) => `minute ${minute} (scenario \`${scenario}\`)`;

@@ -1,5 +1,5 @@
-// The cases of etcd's track record, and its section of docs/found.md.
-import { describeFind, loadResult, nightlyTable, table } from '../results.mjs';
+// The cases of etcd's track record, and its parts of docs/found.md and docs/method.md.
+import { commandBlock, describeFind, loadResult, nightlyTable, table } from '../results.mjs';
 import { brokenVersions, fixedVersion, rows } from './rows.mjs';
 
 const minFoundRows = 8;
@@ -17,7 +17,8 @@ function hasBug(version, { fixedIn, versions = [version] }) {
 }
 
 const resultsWith = (title) => etcdCases.map(loadResult).filter((result) => result?.finds[title]);
-const countFound = () => rows.filter(({ title }) => resultsWith(title).length > 0).length;
+const isFound = ({ title }) => resultsWith(title).length > 0;
+const countFound = () => rows.filter(isFound).length;
 
 export function etcdProblems() {
   const count = countFound();
@@ -27,21 +28,33 @@ export function etcdProblems() {
 export function etcdSection() {
   return `## etcd's track record
 
-etcd lists [17 bugs](https://github.com/etcd-io/etcd/blob/main/tests/robustness/README.md) that its robustness tests found or reproduce, many with failpoints in a special build. This command finds ${countFound()} of them in released code, within 30 minutes for each version:
+etcd lists [17 bugs](https://github.com/etcd-io/etcd/blob/main/tests/robustness/README.md) that its robustness tests found or reproduce, many with failpoints in a special build. **After tuning, nightly runs find ${countFound()} of them** in released code, within 30 minutes for each version.
+[How we measured](method.md#etcds-track-record) says what we knew beforehand, and why the others were missed.
 
-\`raft-chaos nightly --system systems/etcd.ts --option version=VERSION\`
+${commandBlock('raft-chaos nightly --system systems/etcd.ts --option version=VERSION')}
 
-\`npm run verdicts -- track-record etcd\` runs it, and matches the invalid runs with each bug's [signature](../test/verdicts/track-record/etcd/signatures.mjs). No scenario is specific to etcd, but we knew these bugs when we wrote the module, the \`watch\` workload and the scenarios. So the table shows what the harness can reach, not how often it finds an unknown bug.
-
-${nightlyTable(etcdCases)}
-
-We stopped 3.4.16 early. Of the runs without a signature, one had early progress notifications on a single node, whose watches are not matched. The other showed a bug that we did not know: a removed member panics if it is asked for its status ([#21966](https://github.com/etcd-io/etcd/issues/21966)). 3.7.5 has the same code, so its runs may show that too.
-
-${table(['bug', 'fixed in', 'found in', 'signature, or what is lacking'], rows.map(cellsOf))}`;
+${table(['bug', 'fixed in', 'found in version'], rows.filter(isFound).map(cellsOf))}`;
 }
 
-function cellsOf({ issue, title, fixedIn = '', signature, lacking }) {
-  const places = resultsWith(title).map(({ version, finds }) => `${version}, ${describeFind(finds[title])}`);
-  const result = places.length === 0 ? ['missed', lacking] : [`**${places.join('; ')}**`, signature];
-  return [`[#${issue}](https://github.com/etcd-io/etcd/issues/${issue}) ${title}`, fixedIn, ...result];
+export function etcdTables() {
+  const lines = rows.map((row) => [
+    describeBug(row),
+    row.fixedIn ?? '',
+    ...(isFound(row) ? ['**found**', row.signature] : ['missed', row.lacking]),
+  ]);
+  return {
+    etcdBugs: table(['bug', 'fixed in', 'result', 'signature, or what it would take'], lines),
+    etcdRuns: nightlyTable(etcdCases),
+  };
+}
+
+function cellsOf(row) {
+  const places = resultsWith(row.title).map(
+    ({ version, finds, day }) => `${version}, ${describeFind(finds[row.title])}, on ${day}`,
+  );
+  return [describeBug(row), row.fixedIn, places.join('; ')];
+}
+
+function describeBug({ issue, title }) {
+  return `[#${issue}](https://github.com/etcd-io/etcd/issues/${issue}) ${title}`;
 }

@@ -1,7 +1,5 @@
-// Ten public bugs of three Raft libraries. Somebody who did not know the scenarios chose those of
-// openraft and SOFAJRaft. The rows and their signatures were committed before any result was read.
-// Those of #1808 and #1828 first needed lines that the example does not log, and were rewritten
-// before the first nightly run of openraft. section.mjs lists the later changes.
+// Ten public bugs of three Raft libraries. docs/method.md says how they were chosen, and lists
+// every change to their signatures.
 //
 //   system      the folder in examples/rafts
 //   signature   what tells this bug from the others, in words

@@ -1,6 +1,6 @@
-// The cases of the Raft libraries' track record, and its section of docs/found.md.
+// The cases of the Raft libraries' track record, and its parts of docs/found.md and docs/method.md.
 import { verdictNames } from '../../case.mjs';
-import { describeFind, loadResult, nightlyTable, table } from '../results.mjs';
+import { commandBlock, describeFind, loadResult, nightlyTable, table } from '../results.mjs';
 import { libraries, rows } from './rows.mjs';
 
 const maxMinutes = 20;
@@ -61,42 +61,47 @@ export function librarySection() {
     const measured = rows.filter((row) => resultOf(row, stage));
     return `${measured.filter((row) => isFound(row, stage)).length} of ${measured.length}`;
   });
+  const entries = rows.filter((row) => isFound(row, 'final')).flatMap(entryOf);
+  return `## The track record on Raft libraries
+
+We chose ${rows.length} public bugs of hashicorp/raft, openraft and SOFAJRaft, and gave each library a nightly run of ${maxMinutes} minutes. **Those found ${first} at first, and ${final} after tuning** on these very bugs.
+[How we measured](method.md#the-track-record-on-raft-libraries) explains each miss, and what we changed.
+
+${commandBlock(`${commandOf('NAME', 'VERSION', maxMinutes)} --seed 1`)}
+
+Each command below repeats only the run that found its bug.
+
+${entries.join('\n\n')}
+
+### Other bugs that these runs showed
+
+We took the causes from the logs and the source.
+
+- **openraft 0.9.7 serves stale reads after a leader restarts.** The leader resumes its term, but forgets the term's first entry (\`noop_log_id\`). If that is not yet committed, \`ensure_linearizable\` does not wait for it, and reads miss the previous leader's last writes. We found no report of this. By the source, [a refactoring](https://github.com/databendlabs/openraft/commit/f0a9e34b12bc937170803dc60a4e2c12de9212ef) fixed it in 0.9.14, and in 0.10.2 a restarted leader campaigns again. A script of these steps got a stale read from 0.9.7, but none without the restart, or from 0.9.26 and 0.10.2 (one try each).
+- **openraft 0.9.7 serves a stale read if a leader crashes before it stores a commit index** that it has sent to its followers. [#1511](https://github.com/databendlabs/openraft/issues/1511) is related. 0.9.26 has the same order in its source, but two runs with about 60 crashes of its leader were valid.
+- **A node of openraft 0.9.7 stops storing entries after a snapshot request.** That fits [8b62c797](https://github.com/databendlabs/openraft/commit/8b62c797), fixed in 0.9.9: the response to a needless snapshot blocks all later commands. The same run is valid on 0.9.26.
+- **A deposed leader of hashicorp/raft 1.7.3 rejects every append after its own snapshot**, as [#205](https://github.com/hashicorp/raft/issues/205) describes. It took the snapshot while it had more uncommitted entries than \`TrailingLogs\` (50 in the example), and so deleted the snapshot's last entry from its log.`;
+}
+
+function entryOf(row) {
+  const { day, finds } = resultOf(row, 'final');
+  return [
+    `**${row.system} ${libraries[row.system].broken}**: ${row.title}. (${row.report})`,
+    commandBlock(finds[row.title].command),
+    `Found in ${describeFind(finds[row.title])}, on ${day}. Control, with \`--option version=${libraries[row.system].control}\`: ${describeControl(row)}.`,
+  ];
+}
+
+export function libraryTables() {
   const lines = rows.map((row) => [
     `${row.system} ${libraries[row.system].broken}, ${row.report}: ${row.title}`,
     ...stages.map((stage) => describeResult(row, stage)),
-    describeControl(row),
     row.signature,
   ]);
-  return `## The track record on Raft libraries
-
-We chose ${rows.length} public bugs, and wrote their [signatures](../test/verdicts/track-record/libraries/signatures.mjs) before we read any result of their library. We knew those of hashicorp/raft, and somebody who did not know the scenarios chose the others. A bug counts if this command finds it within ${maxMinutes} minutes:
-
-\`${commandOf('NAME', 'VERSION', maxMinutes)} --seed 1\`
-
-The **first** nightly runs found ${first} measured bugs. We then studied the misses and extended the harness, and the **final** ones found ${final}. So only the first figure says how often it finds a bug that it was not tuned on. A bug is **not reached** if no run triggered it, and **not noticed** if one did, but no check reported it. The **control** repeats the run that found it, on a fixed release or with [our patches](../examples/rafts/hashicorp-raft/patches). \`npm run verdicts -- track-record\` writes this section and the next.
-
-${table(['bug', ...stages, 'control', 'signature'], lines)}
-
-The machine was not idle during the first nightly runs: builds and simulations ran beside them, mostly at the lowest priority. Each still got through all scenarios of that time. Since then, the hashicorp/raft example claims to survive \`network\`, and we tuned the new scenarios on trial runs of these very bugs.
-
-After its first nightly run, the openraft example changed too. It claims to survive \`network\`, reports \`membersCommitted\`, and keeps 10 entries behind a snapshot instead of 20. Its action \`snapshot\` waits for the snapshot and then empties the log, which we chose knowing that #1828 needs it. Two signatures changed after a trial run: that of fd5c657f needs 500 errors about the stuck follower, instead of three near the end of a log, and that of #1828 also needs a restart.
-
-That first run found **stale reads in openraft 0.9.7**, which are none of the ten. A leader that restarts resumes its term, but forgets the term's first entry (\`noop_log_id\`). If that is not yet committed, \`ensure_linearizable\` does not wait for it, and reads miss the previous leader's last writes. We found no report of this. By the source, [a refactoring](https://github.com/databendlabs/openraft/commit/f0a9e34b12bc937170803dc60a4e2c12de9212ef) fixed it in 0.9.14, and in 0.10.2 a restarted leader campaigns again. A script of these steps got a stale read from 0.9.7, but none without the restart, or from 0.9.26 and 0.10.2 (one try each).
-
-Since its first nightly run, the SOFAJRaft example claims to survive \`network\`, and its status has \`boot\`, \`membersCommitted\` and the roles of a joint configuration. After a trial run, we narrowed the signature of #1188 to a node that restarted before the others contradicted it. Reading the source, not a run, showed [a stale read in SOFAJRaft 1.4.1](found/sofajraft.md).
-
-The repairs changed once more after the final nightly runs, and before the controls: two steps that served one variant each now apply to all. We repeated the six runs that had found a bug by a repair, and each was invalid again in the same way. After that, the steps got stricter checks of their effect. The controls were planned as nightly runs, and became single runs before any was measured. For the race of #695, one valid run is weak evidence.
-
-**The first control of #697 was invalid**, because of a fourth bug of hashicorp/raft, which [#205](https://github.com/hashicorp/raft/issues/205) describes. A deposed leader took a snapshot while it had more uncommitted entries than \`TrailingLogs\` (50 in the example), and so deleted the snapshot's last entry from its log. It then rejected every append that followed this entry. We added a patch for that, and repeated this control.
-
-Two invalid runs of the final nightly run of openraft 0.9.7 match none of the ten. We took their causes from the logs and the source:
-
-- One of five nodes stopped storing entries after a snapshot request. That fits [8b62c797](https://github.com/databendlabs/openraft/commit/8b62c797), fixed in 0.9.9: the response to a needless snapshot blocks all later commands. The same run is valid on 0.9.26.
-- A restarted leader served a stale read. It had sent a commit index to its followers, and crashed before it stored that index. [#1511](https://github.com/databendlabs/openraft/issues/1511) is related. 0.9.26 has the same order in its source, but two runs with about 60 crashes of its leader were valid.
-
-**The newest versions** got ${newestMinutes} minutes each. openraft 0.10.2 was valid. In SOFAJRaft 1.4.1, [reads on a follower block its elections](found/sofajraft.md), for which we found no report. hashicorp/raft 1.8.0 was not available to us. Tests ran beside these two nightly runs, mostly at the lowest priority.
-
-${nightlyTable(libraryCases)}`;
+  return {
+    libraryBugs: table(['bug', 'first, before tuning', 'final, after tuning', 'signature'], lines),
+    libraryRuns: nightlyTable(libraryCases),
+  };
 }
 
 function describeResult(row, stage) {
@@ -107,13 +112,10 @@ function describeResult(row, stage) {
 }
 
 function describeControl(row) {
-  if (!isFound(row, 'final')) {
-    return '';
-  }
   const control = controlOf(row);
   const result = loadResult(control);
   if (result?.repeats !== control.loadFind().command) {
     return 'not measured';
   }
-  return `${result.version}: [${verdictNames.get(result.valid)}](found/track-record/${control.name}.json)`;
+  return `[${verdictNames.get(result.valid)}](found/track-record/${control.name}.json)`;
 }
