@@ -27,7 +27,7 @@ export const raftClients: SystemClients = {
     },
     write: (key, value) => post(node, '/write', { key, value }),
     cas: async (key, from, to) => {
-      // A mismatch is an error response, so this rejects.
+      // If the value differs from `from`, the node responds with an error, and `post` rejects.
       await post(node, '/cas', { key, from, to });
       return true;
     },

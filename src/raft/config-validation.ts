@@ -3,7 +3,8 @@
 // checks are written by hand, so that the library needs no dependency for them.
 //
 // A `check…` function throws if its value is invalid. A `resolve…` function does too, and returns
-// the value that the node will use. That is never the caller's object, which may change later.
+// the value that the node will use. It returns a copy, because the caller may modify its own object
+// later.
 
 import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
@@ -21,7 +22,10 @@ import { defaultTiming, type Timing } from './driver/timers.ts';
 import { RaftError } from './errors.ts';
 import type { Configuration, Member, NodeId, SessionLimits, SessionStamp } from './protocol/messages.ts';
 
-/** Each setting needs a class in the guide's table of settings that differ between nodes. */
+/**
+ * All keys of `RaftConfig`. If you add a key, also say in docs/raft/library.md whether its value
+ * may differ between nodes.
+ */
 export const configKeys = [
   'peers',
   'self',
@@ -97,14 +101,17 @@ export function resolveConfig(config: RaftConfig) {
   };
 }
 
-/** An eavesdropper can test guesses of a pre-shared key offline, so a password would not do. */
+/**
+ * The secret must be long, because an eavesdropper can test guesses of a pre-shared key offline.
+ */
 const minSecretLength = 32;
 
-/** Its errors never quote the secret. */
+/** Returns the pre-shared key, or null if there is none. Error messages never quote the secret. */
 function resolveSecret(config: RaftConfig): string | null {
   const { secret, tls } = config;
   if (secret === undefined) {
-    // An explicit `undefined` is usually an unset environment variable, and must not open the port.
+    // Reject an explicit `undefined`. It usually comes from an unset environment variable, and must
+    // not silently turn authentication off.
     const given = ['secret', 'tls'].find((name) => name in config);
     if (given !== undefined && tls === undefined) {
       throw badConfig(given, 'undefined', 'Set it, or omit it to run without authentication.');
@@ -160,14 +167,18 @@ export function checkMembership<T extends Membership>(members: T): T {
   return members;
 }
 
-/** Returns the options once they are checked. `otherKeys` are those that only this call has. */
+/**
+ * Validates and returns the options of a call. Every call accepts `signal` and `timeoutMs`;
+ * `otherKeys` names the further options that this call accepts.
+ */
 export function checkCallOptions<Options extends CallOptions>(
   options: Options,
   ...otherKeys: readonly string[]
 ): Options {
   checkKeys('the options argument', options, [...otherKeys, 'signal', 'timeoutMs']);
   const { signal, timeoutMs } = options;
-  // A signal has no keys of its own, so it would pass for empty options.
+  // Catch an AbortSignal that was passed in place of the options. It has no enumerable keys of its
+  // own, so `checkKeys` accepts it.
   check(!('aborted' in options), 'the options argument', 'a signal', 'Pass { signal }.');
   if (timeoutMs !== undefined) {
     checkTimeout('timeoutMs', timeoutMs);
@@ -350,8 +361,9 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
 }
 
 /**
- * Each chunk of a snapshot carries the sessions, and must fit in a peer's send queue. A message
- * takes 16 bytes there, and a session about twice as many.
+ * Limits the size of the session table, in slots of 16 bytes. A pending message takes one slot, and
+ * a session about two. The whole table is sent along with a snapshot chunk, so it must fit in a
+ * peer's send queue.
  */
 const maxSessionSlots = 250_000;
 

@@ -1,11 +1,18 @@
-// An aborted signal ends a call in the same places and in the same way as its timeout.
+// The deadline of a call, which combines its timeout with its AbortSignal. Callers therefore need
+// only one code path to handle both.
 
 import type { Clock, Timer } from '../base/ports/clock.ts';
 
-/** The calls that share a signal share one listener, because Node.js warns of more than ten. */
+/**
+ * The callbacks to run when each signal is aborted. They share one event listener, because Node.js
+ * prints a warning if a signal has more than ten listeners.
+ */
 const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>();
 
-/** Calls `onEnd` once, after `timeoutMs` or when `signal` is aborted, but not before returning. */
+/**
+ * Calls `onEnd` once, after `timeoutMs` or when `signal` is aborted. The call is asynchronous even
+ * if the signal is already aborted.
+ */
 export function setDeadline(
   clock: Clock,
   timeoutMs: number,

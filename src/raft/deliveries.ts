@@ -9,7 +9,7 @@ export interface DeliveredMessage {
    * The message's position, which is the same on all nodes. Positions start at 1 and have no gaps.
    */
   readonly position: number;
-  /** A copy with a buffer of its own, on every node. The receiver may keep or modify it. */
+  /** The message's bytes, copied into a new buffer. The receiver may keep or modify them. */
   readonly payload: Uint8Array;
 }
 
@@ -46,7 +46,7 @@ export class Deliveries {
     while (first <= this.#retained.last && this.#retained.get(first).index <= index) {
       first++;
     }
-    // A copy frees the dropped messages at once. They may be few but large.
+    // Copy the remaining messages, so that the dropped ones are freed at once. They may be large.
     this.#retained = Sequence.of(first, this.#retained.slice(first, this.#retained.last));
   }
 

@@ -8,7 +8,10 @@ export const creationChannelName = 'raft-chaos:raft:create';
 
 const creationChannel = channel(creationChannelName);
 
-/** A subscriber may replace `settings` and `environment`. It must not call `raft` yet. */
+/**
+ * The message that the `Raft` constructor publishes. A subscriber may replace `settings` and
+ * `environment`. It must not call `raft` yet, because the constructor has not finished.
+ */
 export interface Creation<Node> {
   readonly raft: Node;
   readonly stateMachine: AnyStateMachine | undefined;
@@ -16,7 +19,10 @@ export interface Creation<Node> {
   environment: Environment;
 }
 
-/** Returns `creation` with the changes of the subscribers, of which production has none. */
+/**
+ * Publishes `creation`, and returns it with any changes that subscribers have made. In production
+ * there are no subscribers.
+ */
 export function publishCreation<Node>(creation: Creation<Node>): Creation<Node> {
   creationChannel.publish(creation);
   return creation;

@@ -10,7 +10,7 @@ import type { ResolvedRaftConfig } from './config-validation.ts';
 import { RaftError } from './errors.ts';
 import type { RaftPorts } from './member.ts';
 
-/** Where a node runs: on this machine, or on the ports of a test or a simulation. */
+/** The clock, disk and network (the *ports*) that a node runs on, either real or simulated. */
 export interface Environment {
   readonly ports: RaftPorts;
   /** The network of `ports` if it uses the configured certificates, otherwise null. */
@@ -21,7 +21,7 @@ export interface Environment {
   readonly resolvePath: (path: string) => string;
 }
 
-/** Uses `ports` as they are, or this machine's if `ports` is null. */
+/** Returns an environment with the given ports, or with real ones if `ports` is null. */
 export function createEnvironment(ports: RaftPorts | null, { tls, secret, listen }: ResolvedRaftConfig): Environment {
   if (ports !== null) {
     if (secret !== null || tls !== null) {
@@ -43,9 +43,10 @@ export function createEnvironment(ports: RaftPorts | null, { tls, secret, listen
   };
 }
 
-/** This machine's ports, without a network. */
+/** Returns the real clock, disk and source of random IDs. The caller adds a network if needed. */
 export function machineEnvironment() {
-  // Durability relies on O_DSYNC and on syncing directories, and the lock on Unix sockets.
+  // Windows lacks what the storage needs: O_DSYNC and directory syncs for durability, and Unix
+  // sockets for the directory lock.
   refuseOnWindows("the Raft library's file storage");
   const ids = { integer: (low: number, high: number) => randomInt(low, high + 1) };
   return { ports: { clock: realClock(), disk: realDisk('/'), ids }, resolvePath: resolve };

@@ -36,7 +36,10 @@ export class LocalApplication<Result> implements Application {
    */
   #trimmedPosition = 0;
   #endError: RaftError | null = null;
-  /** False during a streamed restore, and after a failure, which may have interrupted a change. */
+  /**
+   * Whether the state machine is safe to read. It is not during a streamed restore, or after a
+   * failure, which may have left an update half done.
+   */
   #isStateWhole = true;
   /**
    * The broadcasts whose callers are waiting for the state machine's result, oldest first.
@@ -62,7 +65,8 @@ export class LocalApplication<Result> implements Application {
     }
     this.restoreFrom = async (chunks, position) => {
       const state = await this.sessionResults.restoreFrom(chunks);
-      // The user may close the state machine's storage as soon as the node has stopped.
+      // Do not call the state machine after the node has stopped: the user may have closed its
+      // storage.
       if (this.#endError !== null) {
         throw this.#endError;
       }
@@ -137,7 +141,8 @@ export class LocalApplication<Result> implements Application {
   }
 
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
-    // The state machine's own storage already has later messages than the snapshot would declare.
+    // Take no snapshot while the state machine's own storage is ahead of this node. The snapshot
+    // would contain messages beyond its declared position.
     if (this.position < this.#stored.position) {
       return null;
     }
@@ -207,7 +212,10 @@ export class LocalApplication<Result> implements Application {
     await this.#waiters.until(poll, { timeoutMs, signal, onTimeout });
   }
 
-  /** Calls `query` as soon as no restore is in progress. A restore only makes the state newer. */
+  /**
+   * Calls `query` as soon as no snapshot is being restored. Waiting keeps a read linearizable,
+   * because a restore only makes the state newer.
+   */
   async query<Value>(query: (position: number) => Value, timeoutMs: number, signal?: AbortSignal): Promise<Value> {
     const deadlineMs = nowMs(this.#clock) + timeoutMs;
     const onTimeout = () => {
@@ -250,7 +258,8 @@ export class LocalApplication<Result> implements Application {
     try {
       const position = await broadcast(timeoutMs);
       await this.waitUntilApplied(position, deadlineMs - nowMs(this.#clock), signal).catch((error) => {
-        // A session keeps the result, so its caller should retry as after any other timeout.
+        // The message is committed, but this node has not applied it. In a session, a retry can
+        // still get the result, so report an ordinary error with an unknown outcome.
         throw isInSession ? error.toIndefinite() : unknownResultError(position, error.message, error);
       });
       return { position, result: this.#resultAt(position) };
@@ -260,7 +269,10 @@ export class LocalApplication<Result> implements Application {
     }
   }
 
-  /** Every attempt of a session's message gets the kept copy, so a retry brings no surprise. */
+  /**
+   * Returns the state machine's result for the message at `position`. For a session's message, this
+   * is always the copy stored for retries, so the first attempt and a retry get equal values.
+   */
   #resultAt(position: number): Result {
     const encoded = this.sessionResults.get(position);
     if (encoded === null) {

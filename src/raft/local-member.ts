@@ -41,7 +41,7 @@ import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
 import { readWithRetries, StoredPositionCheck } from './stored-position-check.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
 
-/** A leader hands over once it has been unable to store entries for this long. */
+/** A leader transfers its leadership once it has been unable to store entries for this long. */
 const maxStuckMs = 5000;
 
 /** The parts of a node that `Raft` creates, because it uses them too. */
@@ -222,7 +222,10 @@ export class LocalMember {
     return this.#requests.read(timeoutMs, signal);
   }
 
-  /** See `SessionDeps.admit`. */
+  /**
+   * Makes a graceful stop wait for a session's message, until the returned function is called.
+   * Returns null if the node is already draining.
+   */
   admit(): (() => void) | null {
     return this.#draining === null ? this.#requests.delayDrain() : null;
   }
@@ -244,8 +247,9 @@ export class LocalMember {
   }
 
   /**
-   * Throws if a node has a known name, but not its directory. The members would reject its
-   * connections, so it would never catch up. A former member must respond to be added again.
+   * Throws if `member` has the name of a current or former member, but a different data directory.
+   * The other members would reject its connections, so it would never catch up. Also throws if a
+   * former member does not respond, because its directory cannot be checked.
    */
   async checkDirectory(member: Member, isMember: boolean, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
@@ -333,7 +337,8 @@ export class LocalMember {
 
   /**
    * If this node is the leader, transfers leadership to the most up-to-date follower. Resolves when
-   * the transfer has succeeded or failed.
+   * the transfer has succeeded or failed. Unless `acceptsLag` is set, a follower qualifies only if
+   * it has stored all committed entries and its application is not behind.
    */
   async #stepDown({ acceptsLag }: { readonly acceptsLag: boolean }): Promise<void> {
     const driver = this.#driver;
@@ -343,7 +348,8 @@ export class LocalMember {
     if (driver === null || !this.#isRunning()) {
       return;
     }
-    // A follower that has just died still counts as active, but its connection may have closed.
+    // Prefer connected followers. A follower that has just crashed still counts as active, but its
+    // connection may already have closed.
     const state = this.#state();
     const followers = (this.status().followers ?? []).filter(
       ({ id }) => acceptsLag || canServe(state, id, state.commitIndex),
@@ -470,9 +476,12 @@ export class LocalMember {
   }
 
   /**
-   * A leader is stuck while it stores nothing, although it is full or lacks committed entries. It
-   * then hands over at a quorum check, if a follower can serve. A stuck node fails that test
-   * itself, so leadership is not handed back to it.
+   * Transfers leadership if this leader has been stuck for `maxStuckMs`. A leader is *stuck* while
+   * no new entry becomes durable on it, and either it refuses new entries (`applyLag.isFull`) or
+   * its disk lacks committed entries.
+   *
+   * The transfer is tried at each quorum check. The successor must pass `canServe`, which a stuck
+   * node fails, so leadership does not come back to this node.
    */
   #handOverIfStuck(
     before: State,

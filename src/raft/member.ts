@@ -37,7 +37,10 @@ export interface NodeLimits
   > {
   /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes: number;
-  /** The space for the log that followers need, in addition to twice the snapshot's size. */
+  /**
+   * The log that is kept on disk for lagging followers may take this many bytes, plus twice the
+   * snapshot's size.
+   */
   readonly catchUpBytes: number;
   /** The memory for unapplied messages, in bytes, above which the node takes no new entries. */
   readonly maxUnappliedBytes: number;
@@ -66,7 +69,10 @@ export interface RaftPorts {
   readonly network: Network;
   /** Overrides the random number generator derived from the configuration's `seed`. */
   readonly random?: Random | undefined;
-  /** The source of directory, incarnation and log IDs. By default, `random` and the time. */
+  /**
+   * The source of directory, incarnation and log IDs. By default, they are derived from `random`
+   * and the current time.
+   */
   readonly ids?: Pick<Random, 'integer'> | undefined;
   /**
    * Creates an observer for all steps and messages. Called once. `boot` is the node's boot number,
@@ -145,7 +151,8 @@ export async function assembleMember(
     timing,
     snapshotEvery: compaction?.snapshotEvery ?? null,
     snapshotBytes,
-    // Without a state machine, a snapshot waits for `trim`, which the user need never call.
+    // Without a state machine, the log has no size limit. Compaction then waits for `trim`, which
+    // the user may never call.
     maxCommittedBytes: config.hasStateMachine ? 2 * snapshotBytes + 4 * maxUnappliedBytes : Number.POSITIVE_INFINITY,
     maxChunkBytes: maxChunkBytesFor(limits.chunkBytes),
     maxUnappliedBytes,
@@ -156,9 +163,12 @@ export async function assembleMember(
 }
 
 /**
- * Returns the stored cluster with the settings of this start. A leader may still hold a lease that
- * the previous process granted. So a longer grant is stored before it is given, and a shorter one
- * only after the previous one has expired.
+ * Returns the stored cluster record, updated with the settings on which all nodes must agree.
+ *
+ * `leaseGrantMs` is how long this node refuses to vote after it has heard from a leader. A leader's
+ * lease may still rely on the value from before this node's restart. So a longer value is persisted
+ * before it is used, and a shorter value takes effect only after this function has waited out the
+ * old one.
  */
 async function applySharedSettings(
   { leaseClockDrift, timing }: ResolvedRaftConfig,
@@ -200,9 +210,12 @@ function transportSettings(config: ResolvedRaftConfig, boot: number): PeerTransp
 }
 
 /**
- * One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a snapshot
- * could be outdated before it has arrived. They grow up to 64-fold, and stop growing at 2 MiB.
- * That is half of what the log carries in a round trip, and twice a snapshot's size of log is kept.
+ * Returns the size to which the chunks of a snapshot transfer may grow: 64 times the first chunk,
+ * but not beyond 2 MiB. Only one chunk is sent per round trip, so with small chunks a snapshot
+ * could be outdated before it has arrived.
+ *
+ * 2 MiB is enough, because the log grows by at most 4 MiB per round trip. During a transfer it
+ * therefore grows by at most twice the snapshot's size, and the leader keeps that much.
  */
 function maxChunkBytesFor(firstChunkBytes: number): number {
   const ceilingBytes = Math.max(firstChunkBytes, 2 * 1024 * 1024);

@@ -216,9 +216,10 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps
 }
 
 /**
- * Returns a term above any that was reached after the backup. A fixed increment would repeat terms
- * if a backup is restored twice. The time does not, because elections take more than a millisecond
- * on average. If the clock is evidently wrong, a large increment is all that is left.
+ * Returns the first term of a recovered cluster, which must exceed every term reached since the
+ * backup. Adding a fixed number would repeat terms if a backup is restored twice. So the term is
+ * the wall-clock time in milliseconds, which grows faster than elections can raise a term. If the
+ * clock is not ahead of the stored term, the fallback is to add a large number.
  */
 function recoveryTerm(storedTerm: number, clock: Clock): number {
   const wallMs = Math.floor(clock.wallMs());

@@ -17,11 +17,15 @@ const minResultsBetweenSweeps = 16;
 
 export class SessionResults {
   /**
-   * The protocol's sessions. They may be ahead of the state machine, which is harmless: a message
-   * that they have forgotten can never be retried again.
+   * The session table of the protocol, which says which results are still needed. It may be ahead
+   * of the state machine. That is harmless, because a message that has left the table can never be
+   * retried.
    */
   sessions: readonly SessionRecord[] = [];
-  /** Results are encoded at once, because they may refer to state that later messages change. */
+  /**
+   * The results by message position. Each result is encoded immediately, because it may refer to
+   * state that later messages modify.
+   */
   #encoded = new Map<number, string | null>();
   #sweepAtSize = minResultsBetweenSweeps;
 
@@ -37,7 +41,10 @@ export class SessionResults {
     return this.#encoded.get(position);
   }
 
-  /** Drops the results that no session remembers, so rarely that the cost per message is fixed. */
+  /**
+   * Drops the results of messages that have left the session table. The next sweep is due when the
+   * map has about doubled, so the amortized cost per message is constant.
+   */
   #sweep(): void {
     const remembered = new Set(this.sessions.flatMap(({ delivered }) => delivered.map(({ position }) => position)));
     for (const position of this.#encoded.keys()) {
@@ -58,7 +65,7 @@ export class SessionResults {
     return state instanceof Uint8Array ? concatBytes([header, state]) : prepend(header, state);
   }
 
-  /** Takes the results from a snapshot's data. Returns the rest, in a buffer of its own. */
+  /** Loads the results from a snapshot's data, and returns a copy of the state machine's bytes. */
   restore(data: Uint8Array): Uint8Array {
     if (data.length === 0) {
       throw new RaftError('bad-config', 'the snapshot comes from a node without a stateMachine', true, {
@@ -87,8 +94,9 @@ export class SessionResults {
 }
 
 /**
- * Begins to read `rest` before it yields `first`. Otherwise a reader that stops early would not
- * close it, and a user's generator would start only after further messages were applied.
+ * Yields `first`, and then the chunks of `rest`. It starts reading `rest` before it yields
+ * anything, for two reasons: `rest` must be closed if the reader stops early, and the user's
+ * snapshot generator must start before further messages are applied.
  */
 async function* prepend(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const pending = [first];

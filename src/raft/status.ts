@@ -95,7 +95,7 @@ export interface FollowerStatus {
    * initially reports true for every follower.
    */
   readonly isActive: boolean;
-  /** Whether the leader has a connection to it. This shows a crash sooner than `isActive`. */
+  /** Whether the leader is connected to the follower. This shows a crash sooner than `isActive`. */
   readonly isConnected: boolean;
   /**
    * The index of the last entry known to be durable on the follower, or 0 if nothing is known yet.
@@ -146,7 +146,7 @@ export function statusOf(state: State, { clientAddressOf, isConnected, ...contex
   };
 }
 
-/** The protocol counts its majorities in the original, so a caller must not get to modify it. */
+/** Copies the members, so that a caller cannot modify the list that decides quorums. */
 function copyMembers(members: Configuration): Configuration {
   return members.map((member) => ({ ...member }));
 }

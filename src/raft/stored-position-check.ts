@@ -8,7 +8,9 @@ import { leaderOf, type State } from './protocol/state.ts';
 import { Waiters } from './requests/waiters.ts';
 
 /**
- * Checks the application's stored position against the cluster before its database is used:
+ * A state machine with its own database reports a *stored position* at startup: the last message
+ * that the database contains. This class checks that position against the cluster, to detect a
+ * database from another cluster before it is used:
  * - The `logId` is compared as soon as this node knows the cluster's, which is before the first
  *   message is delivered.
  * - The position is confirmed once this node has committed that many messages, and refuted by a

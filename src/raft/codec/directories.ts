@@ -28,8 +28,8 @@ export interface KnownPeer {
 /** Nodes store these settings, and connect only if they agree on them. */
 export interface SharedSettings {
   /**
-   * The checksum of the initial members' names. A joining node has null until it takes the value
-   * of the first node that it admits.
+   * The checksum of the initial members' names. On a joining node it is null, until that node
+   * adopts the value of the first peer whose connection it accepts.
    */
   readonly foundersId: number | null;
   /**

@@ -1,7 +1,7 @@
 // Encodes the results of a state machine as JSON. Whatever JSON would change or lose becomes a pair
 // of a tag and its content: `[1n]` is `["array",[["bigint","1"]]]`.
 //
-// `v8.serialize` would not do. Its bytes depend on the version of Node.js and on how the engine
+// `v8.serialize` is not suitable. Its bytes depend on the version of Node.js and on how the engine
 // happens to store a value, and it silently turns class instances into plain objects.
 
 import { Buffer } from 'node:buffer';
@@ -16,7 +16,10 @@ type Tree =
   | readonly ['array' | 'set', readonly Tree[]]
   | readonly ['object' | 'map', readonly (readonly [Tree, Tree])[]];
 
-/** Returns null if the value has a function, a symbol, a cycle or an instance of another class. */
+/**
+ * Encodes a value as JSON. Returns null if the value contains a function, a symbol, a cycle or an
+ * instance of a class that is not in `plainClasses`.
+ */
 export function encodePlainData(value: unknown): string | null {
   try {
     return JSON.stringify(toTree(value));
@@ -48,7 +51,10 @@ function toTree(value: unknown): Tree {
   }
 }
 
-/** Names also match the classes of another realm, as test runners create them. */
+/**
+ * The supported classes. They are compared by name, so that objects and arrays from another realm
+ * (a `vm` context, as in some test runners) are accepted too.
+ */
 const plainClasses = ['Object', 'Array', 'Uint8Array', 'Buffer', 'Map', 'Set', 'Date'];
 
 function objectToTree(value: object): Tree {
@@ -74,7 +80,8 @@ function objectToTree(value: object): Tree {
     return ['date', String(value.getTime())];
   }
 
-  // A collection of another realm gets here, and would lose its contents.
+  // Reject a Map, Set or similar object from another realm. It fails the `instanceof` checks above,
+  // and would lose its contents if it were encoded as a plain object.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     throw new TypeError('not plain data');
   }

@@ -55,8 +55,9 @@ export class ApplicationQueue {
   }
 
   /**
-   * Holds later work back until `cancel` has ended the snapshot that may be reading the state. A
-   * snapshot without state is left alone, because it may wait for the user indefinitely.
+   * Calls `cancel` to end any snapshot that is still reading the application's state, and pauses
+   * the queue until that snapshot has ended. Does nothing without a state machine: such a snapshot
+   * reads no state, and may wait indefinitely for the user to call `trim`.
    */
   endSnapshot(cancel: (done: () => void) => void): void {
     if (this.#application.isStateless) {
@@ -91,7 +92,7 @@ export class ApplicationQueue {
 
     this.enqueue(() => {
       this.paused = true;
-      // An application that streams has restored the snapshot once it has read it.
+      // `restoreFrom` restores while it reads. Without it, collect the chunks for `restore`.
       const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
       reading.then(onRead, onError);
     });
@@ -166,7 +167,7 @@ async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   return concatBytes(parts);
 }
 
-/** What the driver hands committed messages and snapshots to. */
+/** The receiver of the committed messages and snapshots that the driver delivers. */
 export interface Application {
   /** Whether there is no state machine, so that snapshots are empty. */
   readonly isStateless?: boolean;

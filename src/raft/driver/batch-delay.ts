@@ -21,7 +21,7 @@ export class BatchDelay {
     this.#onDue = onDue;
   }
 
-  /** Whether the waiting requests should wait on. If not, the caller must submit them now. */
+  /** Whether the queued requests should keep waiting. If not, the caller must submit them now. */
   shouldWait(uncommittedEntries: number): boolean {
     if (this.#isDue || uncommittedEntries < busyEntries) {
       this.#timer?.cancel();

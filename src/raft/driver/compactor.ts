@@ -42,8 +42,9 @@ export class Compactor {
   }
 
   /**
-   * Whether the last snapshot has yet to free its entries. Those that wait for the disk stay in
-   * memory even after they have left the log, where nothing would count them.
+   * Whether the previous compaction is unfinished: its snapshot is queued or being saved, or some
+   * compacted entries are not durable yet. Such entries stay in memory until they are written, but
+   * no longer count toward the log's size.
    */
   #isBusy({ durableIndex, logStart }: State): boolean {
     return durableIndex < logStart.index || this.#isQueued || this.#snapshots.saving;
@@ -70,7 +71,8 @@ export class Compactor {
       return;
     }
 
-    // A slow application may never catch up, so the snapshot takes its turn among the messages.
+    // Queue the snapshot behind the messages that it covers. Waiting until the queue is empty would
+    // not work, because a slow application may never catch up.
     this.#isQueued = true;
     this.#application.enqueue(() => {
       this.#isQueued = false;

@@ -9,8 +9,9 @@ const retryMs = 50;
 /**
  * Retries disk calls that fail because no file descriptor is free, as in a flood of clients. Unlike
  * a failed write or sync, such a call has not touched any data, so it is safe to repeat. Once
- * `stopError` returns an error, the waiting calls fail with it, so that the node can stop. The
- * result wraps a disk, and all such disks share their notices.
+ * `stopError` returns an error, the waiting calls fail with it, so that the node can stop.
+ *
+ * Returns a function that wraps a disk. A shortage is reported once for all the wrapped disks.
  */
 export function createDescriptorRetry(
   clock: Clock,
@@ -60,7 +61,7 @@ export function createDescriptorRetry(
     syncDirectory: (path, done) => call((callback) => disk.syncDirectory(path, callback), done),
     lock: (path, done) => call((callback) => disk.lock(path, callback), done),
 
-    // These need no file descriptor.
+    // These calls need no file descriptor.
     makeDirectory: (path, done) => disk.makeDirectory(path, done),
     rename: (from, to, done) => disk.rename(from, to, done),
     remove: (path, done) => disk.remove(path, done),

@@ -22,7 +22,10 @@ type TrackCall = <T>(operation: string, path: string, done: Callback<T>) => Call
 /** How long a disk call may take before it counts as hung, in milliseconds. */
 const stallThresholdMs = 5000;
 
-/** Node.js does not tell whether a call has reached the kernel, or still waits for a thread. */
+/**
+ * Messages name both possible causes of a hung call, because Node.js does not report whether the
+ * call has reached the kernel or is still waiting for a thread.
+ */
 const stallCauses = "the disk hangs, or other calls of this process fill libuv's thread pool (UV_THREADPOOL_SIZE)";
 
 /** Times every disk call in order to detect a disk that hangs without reporting an error. */
@@ -106,7 +109,8 @@ export class DiskWatchdog {
         this.#cancelTimer();
         this.#checkForStall();
       } else if (this.#pending.size === 0 && operation !== 'write') {
-        // The timer outlasts a write, to save one for each commit. Closing the file cancels it.
+        // The disk is idle, so cancel the timer. After a write it is left running, to avoid setting
+        // a new timer for each commit.
         this.#cancelTimer();
       }
       done(outcome);

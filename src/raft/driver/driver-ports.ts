@@ -28,7 +28,10 @@ export interface DriverSettings {
    * entries.
    */
   readonly snapshotBytes: number;
-  /** Above this many committed bytes since the last snapshot, the node waits for the next one. */
+  /**
+   * Once this many bytes have been committed since the last snapshot, the node takes no new entries
+   * until the snapshot in progress is stored.
+   */
   readonly maxCommittedBytes: number;
   /**
    * The maximum chunk size for sending a snapshot, in bytes. Chunks start at `config.chunkBytes`
@@ -61,7 +64,10 @@ export interface DriverEvents {
 export interface DriverTrace {
   /** Called after every step of the protocol, before its effects are performed. */
   onStep(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;
-  /** Called when writes are durable, which on a busy node is well before the step that says so. */
+  /**
+   * Called as soon as the writes up to number `write` are durable. On a busy node, the step that
+   * handles the `persisted` event runs much later.
+   */
   onDurable?(write: number): void;
   onMessage(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void;
 }

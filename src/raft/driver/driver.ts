@@ -134,7 +134,7 @@ export class RaftDriver {
     return this.#snapshots.stats;
   }
 
-  /** Lends a stored snapshot's data to `use`. Newer snapshots do not delete it meanwhile. */
+  /** Calls `use` with the stored snapshot at `index`, and keeps its file until `use` settles. */
   withSnapshot<T>(index: number, use: (chunks: () => AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
     return this.#snapshots.withPinned(index, use);
   }
@@ -222,7 +222,8 @@ export class RaftDriver {
     return {
       onReceived: (from: NodeId, message: Message, messageId: string) => {
         trace?.onMessage('receive', from, id, message, messageId);
-        // A leader may begin one snapshot after another, without waiting for this node's disk.
+        // Drop snapshot chunks while too many are waiting for the disk. Delayed acknowledgements
+        // alone do not bound them, because a leader may start one transfer after another.
         if (message.kind === 'install-snapshot' && this.#snapshots.isBacklogged) {
           return;
         }
@@ -259,7 +260,8 @@ export class RaftDriver {
    * timer.
    */
   #onTimeout(timer: TimerName): void {
-    // A follower whose application lags could not serve as leader, so it lets the others go first.
+    // A follower whose application lags would be slow to serve as leader. It waits for one more
+    // election timeout, so that other nodes become candidates first.
     const isLagging = this.#state?.role.name === 'follower' && this.#state.applyLag !== null;
     if (timer === 'election' && isLagging && !this.#isElectionDeferred) {
       this.#isElectionDeferred = true;
@@ -299,15 +301,17 @@ export class RaftDriver {
   /** Collects the events for the next step: the inbox, and then what clients have asked for. */
   #takeEvents(): Event[] {
     const events = this.#inbox.splice(0);
-    // The step that installs a snapshot also acknowledges it, so its restore counts as lag already.
+    // Count the messages of a newly received snapshot as lag already. This step acknowledges the
+    // snapshot, and the leader must learn that the application has not restored it yet.
     const received = events.findLast(isReceivedSnapshot);
     const applyLag = this.#measureApplyLag(received?.snapshot.position);
     if (applyLag !== this.#state?.applyLag) {
       events.unshift({ type: 'apply-lag', applyLag });
     }
 
-    // Requests that were forwarded to a former leader fail at a deadline. Report backlogs well
-    // before it, because they extend it: a large request may still be on its way.
+    // Requests that were forwarded to a former leader fail at a deadline. A `backlog` event extends
+    // the deadline, because a large request may still be in the send queue. So report backlogs well
+    // before the deadline.
     const drainDeadlineMs = this.#state?.draining?.untilMs;
     const marginMs = this.#settings.config.minElectionTimeoutMs * 0.9;
     if (drainDeadlineMs !== undefined && nowMs(this.#ports.clock) > drainDeadlineMs - marginMs) {
@@ -338,7 +342,10 @@ export class RaftDriver {
     return this.#throttle.take(isLeader, (requestId) => this.#pendingCalls.has(requestId));
   }
 
-  /** Returns the application's lag, which is the object in the state unless it has changed. */
+  /**
+   * Returns the application's lag. If the lag is unchanged, this returns the same object as the
+   * protocol state has, so callers can compare by identity.
+   */
   #measureApplyLag(snapshotPosition = 0): ApplyLag | null {
     const state = present(this.#state, 'the node must have started');
     const { applied, applyLag } = state;
@@ -398,7 +405,8 @@ export class RaftDriver {
         this.#updatePeers(state);
       }
 
-      // The step has decided whether to restore a received snapshot, so its hold can end.
+      // Release the hold that `store-snapshot` put on each received snapshot. If the step decided
+      // to restore the snapshot, `#restore` has taken its own hold.
       for (const event of events) {
         if (isReceivedSnapshot(event)) {
           this.#snapshots.release();
@@ -496,7 +504,10 @@ export class RaftDriver {
     }
   }
 
-  /** A request that fails while it waits in the transport must not take effect long afterwards. */
+  /**
+   * Sends a message. If it carries a request, the transport asks `#stillWanted` when the message
+   * leaves the send queue, so that a request that has already failed does not take effect later.
+   */
   #send(to: NodeId, message: Message): void {
     const carriesRequest = message.kind === 'forward' || message.kind === 'timeout-now';
     this.#ports.transport.send(to, message, carriesRequest ? (queued) => this.#stillWanted(to, queued) : undefined);
@@ -504,7 +515,8 @@ export class RaftDriver {
 
   #stillWanted(to: NodeId, message: Message): Message | null {
     if (message.kind !== 'forward') {
-      // A leader that has stepped down needs a successor in any case.
+      // Drop a `timeout-now` if this node is still the leader and has abandoned that transfer. If
+      // it has stepped down, send the message anyway, because the cluster needs a leader.
       const role = this.#state?.role;
       return role?.name === 'leader' && role.transfer?.to !== to ? null : message;
     }
@@ -520,7 +532,8 @@ export class RaftDriver {
     if (!this.#throttle.isEmpty) {
       this.#scheduleStep();
     }
-    // Behind a slow application, a definite failure would turn into a timeout.
+    // A success is reported once the application has applied the earlier messages. A failure is
+    // reported at once, or a slow application could turn a definite failure into a timeout.
     if (reply.ok) {
       this.#pendingCalls.confirm(requestId);
       this.#application.enqueue(() => this.#pendingCalls.complete(requestId, reply));
@@ -551,7 +564,8 @@ export class RaftDriver {
     const { index, configuration } = present(state.configurations.at(-1), 'a cluster configuration must exist');
     const members = [...configuration, ...leavingMembers(state)];
     const isJoining = configuration.length === 0;
-    // The term of a compacted entry is unknown, but its configuration holds at the log's start.
+    // The transport needs the configuration's index and term. If its entry has been compacted, use
+    // those of the log's start, where the same configuration was in effect.
     const knownIndex = Math.max(index, state.logStart.index);
     this.#ports.transport.setPeers(members, isJoining ? null : knownIndex, isJoining ? 0 : termAt(state, knownIndex));
   }
@@ -576,7 +590,8 @@ export class RaftDriver {
       if (chunk === null) {
         this.#dispatch({ type: 'snapshot-deleted', to });
       } else {
-        // The sessions may be many. The first chunk's are stored, and the last chunk's installed.
+        // The session table may be large, so only two chunks carry it. The follower writes the
+        // first chunk's metadata to disk, and installs the last chunk's metadata in its state.
         const meta = offset === 0 || chunk.last ? snapshot : { ...snapshot, sessions: [] };
         this.#ports.transport.send(to, { kind: 'install-snapshot', term, snapshot: meta, offset, ...chunk, round });
       }

@@ -54,8 +54,8 @@ export class GuardedStateMachine<Result> {
   }
 
   apply({ position, payload }: DeliveredMessage): Result {
-    // The log's payload is a view into the buffer of a socket or a file on some nodes, and may
-    // still have to be sent or written.
+    // Copy the payload, so that the user may keep or modify it. The original may be a view into a
+    // socket's or a file's buffer, and may still have to be sent or written.
     const message = { position, payload: new Uint8Array(payload) };
     const action = () => `apply the message at position ${position}`;
     const result = guardSync(action, () => this.#machine.apply(message));

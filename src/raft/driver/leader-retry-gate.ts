@@ -29,7 +29,7 @@ export class LeaderRetryGate implements RetryGate {
    */
   #generation = 0;
   #hasLeader = false;
-  /** True only during `#wakeWaiters`, where it lets each waiter that is polled go. */
+  /** True only while `#wakeWaiters` runs. Every waiting request polled in that time is retried. */
   #mayRetry = false;
   #nextProbe: Timer | null = null;
 

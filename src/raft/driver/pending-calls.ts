@@ -20,7 +20,10 @@ const requestIdsPerBoot = 0x1_0000_0000;
 
 export interface WaitLimits {
   readonly signal?: AbortSignal | undefined;
-  /** The timeout is extended by this much if the leader has confirmed the request by then. */
+  /**
+   * Extra time for a request that, at its timeout, has succeeded on the leader and only waits for
+   * this node to apply the log.
+   */
   readonly graceMs?: number;
 }
 

@@ -29,7 +29,7 @@ const initialBufferBytes = 16 * 1024;
 const maxPauseMs = 20;
 /**
  * If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is
- * larger. It is well above any round trip, because distant followers need large chunks most.
+ * larger. The limit is well above any round trip, because distant followers need large chunks most.
  */
 const fastAckMs = 2000;
 /** Acknowledgements to the leader are delayed while more received bytes than this are unstored. */
@@ -259,7 +259,8 @@ export class SnapshotStore {
         this.#onFailure(outcome.error);
         return;
       }
-      // A snapshot is of no use to a follower without the log after it.
+      // Treat the snapshot as deleted if the log entries after it are no longer on disk, because
+      // the follower could not catch up from it.
       const chunk = index < this.#storage.retainedIndex ? null : outcome.value;
       const end = offset + (chunk?.data.length ?? 0);
       this.#sent.set(to, { end, maxBytes, sentMs: nowMs(this.#clock) });

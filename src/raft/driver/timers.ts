@@ -61,7 +61,8 @@ export class Timers {
     const delayMs = factor * this.#nextDelayMs(name);
     const deadlineMs = nowMs(this.#clock) + delayMs;
 
-    // Each message from the leader restarts the election timer. Moving the deadline is cheaper.
+    // If the timer will fire before the new deadline, only move the deadline. That is cheaper than
+    // a new timer, and every message from the leader restarts the election timer.
     const running = this.#running[name];
     if (running !== null && running.firesMs <= deadlineMs) {
       running.deadlineMs = deadlineMs;

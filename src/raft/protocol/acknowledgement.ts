@@ -36,7 +36,8 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
     return;
   }
 
-  // This rejects a request from an earlier term of this leader (see `rejectStaleTerm`).
+  // Ignore the rejection of a request that this node sent in an earlier term. `rejectStaleTerm`
+  // marks such a rejection with a `prevLogIndex` of 0.
   if (response.kind === 'append-rejected' && response.prevLogIndex === 0) {
     return;
   }
@@ -169,7 +170,7 @@ export function onLeaderTimeout(context: StepContext): void {
     return;
   }
 
-  // The transfer had paused any membership change.
+  // Resume any membership change that the leadership transfer had paused.
   if (hadTransfer) {
     advanceChange(context);
   }

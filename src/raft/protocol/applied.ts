@@ -113,9 +113,11 @@ function touchSession(
 }
 
 /**
- * Returns the ID of the session that an entry opens: its index, or more. Indexes repeat after
- * `recoverCluster`, but its term is the time in milliseconds. So the IDs of the new cluster are
- * higher, unless the old one opened a million sessions per second.
+ * Returns the ID of the session that the entry with this index and term opens. IDs always increase.
+ *
+ * The index alone would not be unique, because indexes repeat after `recoverCluster`. A recovered
+ * cluster's term is the wall-clock time in milliseconds. So with 1,000 IDs per term, its IDs exceed
+ * those of the old cluster, unless that cluster opened a million sessions per second.
  */
 export function nextSessionId(previousId: number, index: number, term: number): number {
   return Math.max(previousId + 1, index, 1000 * (term - 1));
@@ -126,7 +128,7 @@ function openSession(
   index: number,
   { term, limits: { maxSessions, maxPendingMessages } }: Entry & { readonly kind: 'session' },
 ): AppliedEntry {
-  // Only a newer session evicts one, so the highest ID so far is always in the list.
+  // The last session has the highest ID so far, because sessions are evicted only by newer ones.
   const id = nextSessionId(sessions.at(-1)?.id ?? 0, index, term);
   const session: SessionRecord = { id, lastUsed: index, maxPendingMessages, acknowledged: 0, delivered: [] };
   return {
@@ -136,7 +138,7 @@ function openSession(
   };
 }
 
-/** Returns at most `count` of the sessions, in their order. */
+/** Returns the `count` most recently used sessions, in their original order. */
 function mostRecentlyUsed(sessions: readonly SessionRecord[], count: number): readonly SessionRecord[] {
   if (sessions.length <= count) {
     return sessions;

@@ -5,14 +5,14 @@ import type { Effect } from './events.ts';
 export type DeferredEffect = Extract<Effect, { readonly afterWrite: number }>;
 
 /**
- * While a disk hangs, every heartbeat may add a response. Beyond this many, messages are dropped,
- * as the network might drop them.
+ * Once this many effects are waiting, further messages are dropped, as the network might drop them.
+ * Without a limit, the responses to heartbeats could pile up while the disk hangs.
  */
 const maxDeferred = 4096;
 
 /**
  * Performs each effect immediately, or holds it until the write it depends on is durable. Create a
- * new one at each start of a node.
+ * new queue at each start of a node.
  */
 export class EffectQueue {
   readonly #perform: (effect: Effect) => void;

@@ -48,8 +48,9 @@ export function onCommit(context: StepContext, from: NodeId, { term, commitIndex
   }
   followLeader(context, from);
 
-  // After a rollback (rollback.ts), the entries may be missing, or be those that this leader had
-  // replaced. A log that ends in the leader's term is a prefix of the leader's.
+  // Check that this node really has the entries. If its disk was rolled back (rollback.ts), they
+  // may be missing or outdated. A log that ends with an entry of the leader's term is a prefix of
+  // the leader's log, so it is safe to commit.
   const { last } = context.state.log;
   const hasEntries = commitIndex <= last && termAt(context.state, last) === term;
   if (hasEntries && commitIndex > context.state.commitIndex) {
@@ -134,8 +135,9 @@ export function acceptance({ term, applyLag }: State, matchIndex: number, round:
 }
 
 /**
- * Records the application's lag. Every acknowledgement carries it, but the leader acts on whether
- * there is any and whether it is full, so those changes do not wait for the next heartbeat.
+ * Records how far the application is behind the commit index. Every acknowledgement reports this
+ * lag to the leader. If the lag appears or disappears, or `isFull` changes, an extra
+ * acknowledgement is sent at once, because the leader acts on these changes.
  */
 export function onApplyLag(context: StepContext, applyLag: ApplyLag | null): void {
   const { role, applyLag: previous } = context.state;

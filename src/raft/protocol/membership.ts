@@ -26,8 +26,8 @@ import { abandonChange, becomeFollower } from './step-down.ts';
 /**
  * Starts a membership change using joint consensus (section 6):
  * 1. New voters are added as learners and catch up on the log (dissertation, section 4.2.1).
- * 2. In a *roll call*, a majority of the future voters must store a new entry.
- *    Without them, the next step could neither be completed nor undone.
+ * 2. In a *roll call*, a majority of the future voters must store a new entry, to prove that they
+ *    are alive. Without such a majority, the next step could neither be completed nor undone.
  * 3. In the joint configuration, decisions require separate majorities of the old and the new
  *    voters.
  * 4. Once that configuration is committed, the new voters decide alone.
@@ -93,8 +93,8 @@ export function startChange(
     context.emit({ type: 'set-timer', timer: 'election' });
   }
 
-  // Even a request that changes nothing gets an entry, so that older requests which are still in
-  // the network fail their precondition.
+  // Add the new members as learners. A request that changes nothing also gets an entry, so that
+  // older requests which are still in the network fail the `readIndex` check above.
   const prepared = withLearners(current, target);
   if (!sameConfiguration(prepared, current) || sameConfiguration(target, current)) {
     appendConfiguration(context, prepared);
@@ -103,8 +103,9 @@ export function startChange(
 }
 
 /**
- * Whether `target` leaves out a learner that `change` is waiting to promote, or only takes voters
- * away while that learner is slow to catch up. The removal of a dead voter cannot wait for it.
+ * Whether a new request for the members `target` cancels the `change` in progress, which is waiting
+ * to promote a learner. It does if it removes that learner. It also does if it only removes voters
+ * while the learner is slow to catch up, because removing a dead voter is urgent.
  */
 function cancels(target: Configuration, change: MembershipChange, current: Configuration): boolean {
   const voters = votersOf(target);
@@ -185,13 +186,14 @@ function areVotersReady(context: StepContext, change: MembershipChange): boolean
   }
 
   if (rollCall === null) {
-    // Heartbeats would prove too little: a node answers them even if its disk hangs.
+    // The roll call appends a no-op, because a node answers heartbeats even if its disk hangs.
     appendAsLeader(context, [{ kind: 'noop', term: state.term }]);
     context.shouldReplicate = true;
     context.updateLeader({ change: { ...change, rollCall: { index: state.log.last + 1, checks: 0 } } });
     return false;
   }
-  // A node acknowledges entries before it applies them, so its lag may show only now.
+  // Go back to catching up if a new voter's application is behind. A node acknowledges entries
+  // before it applies them, so its lag may show only now.
   if (!newVoters(state, change).every((id) => canVote(state, id, 1))) {
     context.updateLeader({ change: { ...change, rollCall: null } });
     return false;
@@ -202,7 +204,8 @@ function areVotersReady(context: StepContext, change: MembershipChange): boolean
 
 /**
  * Whether the new voters have caught up well enough to start voting. This is true as soon as their
- * missing entries fit in one message, and their applications are as close (see `canVote`).
+ * missing entries fit in one message, and they have no more than that left to apply (see
+ * `canVote`).
  *
  * Under steady load they may never get that close, so their progress is also measured in rounds
  * (dissertation, section 4.2.1). A round ends when they have all the entries that were in the log
@@ -297,7 +300,10 @@ export function abortStalledChange(context: StepContext): void {
  * There is one check per election timeout.
  */
 const maxUnresponsiveChecks = 10;
-/** The number of quorum checks that a roll call outlasts. The first may come at once. */
+/**
+ * A roll call fails if it is still incomplete after this many quorum checks and the next one is
+ * due. The first check may come right after the roll call begins.
+ */
 const maxRollCallChecks = 2;
 
 /** A leader that is no longer a voter steps down once the change is committed (section 6). */
@@ -312,7 +318,8 @@ export function stepDownIfRemoved(context: StepContext): void {
   }
 
   replicateToAll(context);
-  // If a transfer has already named a successor, a second one would split the vote.
+  // Ask an up-to-date voter to start an election, unless a leadership transfer has already asked
+  // one. Two candidates could split the vote.
   const upToDate = votersOf(latest).filter((id) => progressOf(state, id).match === state.log.last);
   const transferee = upToDate.find((id) => canServe(state, id, state.log.last)) ?? upToDate[0];
   if (transferee !== undefined && context.leader.transfer?.timeoutNowSent !== true) {

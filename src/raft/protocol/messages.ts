@@ -112,11 +112,14 @@ export type Message =
 
 /** How far a node's application is behind its commit index. Null stands for no lag. */
 export interface ApplyLag {
-  /** The number of committed messages that it has yet to apply or restore. */
+  /** The number of committed messages that the application has yet to apply or restore. */
   readonly messages: number;
-  /** Whether they have reached their memory limit, so that the node wants no further entries. */
+  /**
+   * Whether the node wants no further entries, because its unapplied messages or its uncompacted
+   * log have reached their size limit.
+   */
   readonly isFull: boolean;
-  /** Whether some of them are in a snapshot that it has yet to restore. */
+  /** Whether some of the unapplied messages are in a snapshot that has yet to be restored. */
   readonly isRestoring: boolean;
 }
 
@@ -133,7 +136,10 @@ export type Request =
       readonly leaderTerm?: number;
     }
   | { readonly type: 'open-session'; readonly limits: SessionLimits }
-  /** A stopping leader sets `acceptsLag`, since a slow successor is better than none. */
+  /**
+   * With `acceptsLag`, the transfer does not wait for the target's application to catch up. A
+   * stopping leader sets it, because a slow successor is better than none.
+   */
   | { readonly type: 'transfer-leadership'; readonly to: NodeId; readonly acceptsLag?: boolean }
   | {
       readonly type: 'change-membership';

@@ -144,12 +144,18 @@ function hasRoomInFlight({ config }: State, { mode, applyLag }: Progress): boole
   return mode.name === 'probe' ? !mode.awaitsResponse : mode.inflight < config.maxInflightMessages;
 }
 
-/** The log is kept on disk only for followers whose place in it is known (`catchUpIndexes`). */
+/**
+ * Whether the entries that a follower needs may still be on disk. The leader keeps them only for
+ * followers whose match index it knows (see `catchUpIndexes`).
+ */
 function mayBeOnDisk({ config }: State, { match }: Progress): boolean {
   return config.readsLogFromDisk && match > 0;
 }
 
-/** Turns to the disk or to the snapshot, for a follower whose next entry has left memory. */
+/**
+ * Serves a follower whose next entry has been compacted out of memory: reads the entries from disk
+ * if they may be there, and otherwise starts sending the snapshot.
+ */
 function fetchCompacted(context: StepContext, peer: NodeId): void {
   const { config, commitIndex, durableIndex } = context.state;
   const progress = progressOf(context.state, peer);
@@ -157,7 +163,8 @@ function fetchCompacted(context: StepContext, peer: NodeId): void {
     beginSnapshot(context, peer);
     return;
   }
-  // A snapshot can overtake the writes of the log. The next heartbeat then tries again.
+  // Read only committed, durable entries. An entry can be compacted before its write has finished,
+  // and the next heartbeat then tries again.
   const stableIndex = Math.min(commitIndex, durableIndex);
   if (progress.next <= stableIndex) {
     const maxEntries = config.maxEntriesPerMessage * config.maxInflightMessages;
@@ -165,7 +172,10 @@ function fetchCompacted(context: StepContext, peer: NodeId): void {
   }
 }
 
-/** Sends entries from the disk. They are committed, so it does not matter when they were read. */
+/**
+ * Sends a follower the entries that were read from disk. They are committed, so they cannot have
+ * changed since the read.
+ */
 export function onLogRead(context: StepContext, { to, prevLogIndex, slice }: Event & { type: 'log-read' }): void {
   const { state } = context;
   if (state.role.name !== 'leader' || !isTrackedPeer(state, to)) {
@@ -186,7 +196,8 @@ export function onLogRead(context: StepContext, { to, prevLogIndex, slice }: Eve
   if (hasRoomInFlight(state, progress)) {
     fillWindow(context, to, part);
   } else {
-    // This read was for a heartbeat, which needs the term of the last entry sent to detect loss.
+    // The follower can take no more entries, so send a heartbeat. The read supplied its
+    // `prevLogTerm`, with which the follower detects lost entries.
     sendEntries(context, to, [], part);
   }
 }
@@ -331,7 +342,8 @@ function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
 /**
  * Keeps in touch with a follower whose connection has a backlog. The ordinary heartbeats wait there
  * behind the entries, so the leader sends the heartbeat and the commit index in forms that may
- * overtake them. A snapshot chunk that is still queued is not lost.
+ * overtake them. During a snapshot transfer, this only restarts the chunk's timeout, because the
+ * chunk may still be queued.
  */
 export function onBacklog(context: StepContext, peer: NodeId): void {
   const { role, term, commitIndex } = context.state;

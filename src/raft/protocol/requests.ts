@@ -145,7 +145,8 @@ function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly
     return;
   }
 
-  // A leader whose application or disk is too slow must still be able to hand over.
+  // An overloaded leader rejects only messages and new sessions. It must still be able to transfer
+  // its leadership.
   if (context.state.applyLag?.isFull || hasWriteBacklog(context.state)) {
     rejectRequests(context, origin, requests.filter(needsEntry), 'overloaded');
   } else {
@@ -237,7 +238,7 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId, a
   } else if (!isVoter(latestConfiguration(context.state), to)) {
     reply(context, requester, definiteFailure('not-a-voter'));
   } else if (progressOf(context.state, to).missedQuorumChecks > 1) {
-    // Waiting for a silent target would only block writes.
+    // Fail at once if the target is unresponsive, because waiting for it would block writes.
     reply(context, requester, definiteFailure('transfer-failed'));
   } else {
     context.updateLeader({ transfer: { ...requester, to, acceptsLag, timeoutNowSent: false } });
@@ -272,7 +273,10 @@ function canTakeOver(state: State, follower: NodeId, acceptsLag: boolean): boole
   return acceptsLag ? progressOf(state, follower).match >= last : canServe(state, follower, last);
 }
 
-/** Calls off a transfer whose local caller has given up, unless its target has been told. */
+/**
+ * Cancels a leadership transfer whose caller on this node has stopped waiting, unless `timeout-now`
+ * has already been sent to the target.
+ */
 export function forgetTransfer(context: StepContext, requestIds: readonly number[]): void {
   const { role, config } = context.state;
   const transfer = role.name === 'leader' ? role.transfer : null;

@@ -1,12 +1,14 @@
-// Detects a follower that has gone back in time, for example to a snapshot of its disk or machine.
-// Raft assumes that this never happens, so its leader would count the lost entries for ever.
+// Detects a follower that has lost acknowledged entries, for example because its disk or virtual
+// machine was restored from a snapshot. Raft assumes that this never happens, so the leader would
+// otherwise count the lost entries as replicated forever.
 //
-// 1. A follower that rejects entries which it has acknowledged is *suspected*. That proves nothing,
-//    because the acknowledgement may have overtaken the rejection.
-// 2. If it does so again in a heartbeat round that began later, the rollback is *detected*. The
-//    leader forgets its progress, and ignores its responses.
-// 3. The follower may also have forgotten a later term. Once a majority without it has confirmed
-//    the leader, no such term has had a leader, and the follower catches up like any other.
+// 1. A follower that rejects entries which it has acknowledged is *suspected*. This is no proof
+//    yet, because the rejection may be an old message that the acknowledgement overtook.
+// 2. If the follower rejects them again in a heartbeat round that began later, the rollback is
+//    *detected*. The leader resets the follower's progress, and ignores its responses.
+// 3. The follower may also have forgotten that it voted in a later term. So the leader waits until
+//    a majority without this follower has confirmed its leadership, which proves that no later term
+//    has had a leader. The follower is then *readmitted*, and catches up as usual.
 
 import { latestConfiguration } from './configuration.ts';
 import type { MessageOf, NodeId } from './messages.ts';
@@ -23,7 +25,7 @@ export function detectRollback(context: StepContext, from: NodeId, rejection: Me
 
   const round = context.leader.round + 1;
   if (rollback === null || rejection.hintIndex >= rollback.match) {
-    // The next heartbeat begins that round.
+    // The next heartbeat begins `round`, in which a second rejection would prove the rollback.
     setProgress(context, from, { rollback: { stage: 'suspected', match, round } });
     return;
   }
@@ -33,9 +35,9 @@ export function detectRollback(context: StepContext, from: NodeId, rejection: Me
   broadcastHeartbeat(context);
 }
 
-/** Counts a follower again if the others have confirmed `round`. Returns whether they have. */
+/** Readmits a follower if a majority without it has confirmed `round`. Returns whether it did. */
 export function tryReadmit(context: StepContext, follower: NodeId, round: number): boolean {
-  // A leader that is the only voter gets no other response that would confirm the round.
+  // Update `confirmedRound` first. If the leader is the only voter, no other response would do so.
   confirmReads(context);
   if (context.leader.confirmedRound < round) {
     return false;

@@ -1,5 +1,5 @@
 // Everything that one node knows: `State`, near the end of this file, and its parts. All of it is
-// immutable. The log's indexes keep these orders:
+// immutable. These inequalities always hold:
 //
 //   logStart.index <= commitIndex <= log.last
 //                    durableIndex <= log.last
@@ -109,7 +109,7 @@ export interface Rollback {
   readonly stage: 'suspected' | 'detected';
   /** The follower had acknowledged the log up to this index before `round` began. */
   readonly match: number;
-  /** The heartbeat round whose responses end this stage. */
+  /** Only responses to this heartbeat round, or to a later one, can end the current stage. */
   readonly round: number;
 }
 

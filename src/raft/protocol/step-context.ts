@@ -181,8 +181,8 @@ export class StepContext {
       `committed entries must never be truncated: index ${truncateFrom}, commit index ${commitIndex}`,
     );
 
-    // Writes in progress may include the dropped entries. When they complete, the entries that have
-    // replaced those must not count as durable.
+    // Writes in progress may include the dropped entries. When they complete, the new entries at
+    // the same indexes must not count as durable.
     const lastRetained = truncateFrom - 1;
     this.update({
       log: log.truncate(truncateFrom),

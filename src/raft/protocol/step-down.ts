@@ -77,8 +77,8 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
 /**
  * Handles the requests that this node forwarded to its former leader. If that leader has gone
  * silent, they fail with an unknown outcome, because it may have appended them to its log. A leader
- * that was heard recently has probably handed over, and its responses are on their way. This node
- * waits for them until that leader would count as silent.
+ * that was heard from recently has probably transferred its leadership, and its responses are on
+ * their way. This node waits for them until the minimum election timeout after the last contact.
  */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
   if (forwarded.length === 0) {

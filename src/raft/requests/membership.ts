@@ -1,6 +1,6 @@
 // A membership change is a compare-and-set. The caller's node reads the members linearizably, and a
-// *plan* derives the future members from them. The leader accepts those only if no configuration
-// has followed the read. Otherwise the node reads and plans again.
+// *plan* derives the future members from them. The leader accepts the change only if no
+// configuration entry has been appended since the read. Otherwise the node reads and plans again.
 
 import { type Clock, nowMs, sleep } from '../../base/ports/clock.ts';
 import type { CallOptions } from '../config.ts';
@@ -10,7 +10,10 @@ import type { Configuration, Member, NodeId, Request } from '../protocol/message
 import type { State } from '../protocol/state.ts';
 import { type ClusterCondition, membershipCondition } from './goals.ts';
 
-/** Returns the future members, sorted by name. Throws a definite `RaftError` to refuse. */
+/**
+ * Computes the future members from the current ones, sorted by name. Throws a definite `RaftError`
+ * if the change is not possible.
+ */
 export type MembershipPlan = (current: Configuration) => Configuration;
 
 export function planAddition(added: Member): MembershipPlan {
@@ -68,8 +71,9 @@ const conflictCodes = ['change-in-progress', 'membership-changed'];
 const retryDelayMs = 50;
 
 /**
- * Carries out a plan, after any other changes that are in progress. It first checks the directory
- * of each node that is added or promoted, and of the node that the caller has `named`.
+ * Carries out a plan, and retries while other changes conflict with it. Before each attempt, it
+ * checks that no node to be added or promoted has lost its data directory. The node `named`, which
+ * the user asked to add or promote, is checked even if it already has that role.
  */
 export async function changeMembers(
   { clock, timeScale, member, state }: ChangeDeps,
@@ -101,7 +105,8 @@ export async function changeMembers(
       return await member.changeCluster(request, membershipCondition(current, members), remainingMs(), signal);
     } catch (error) {
       const isConflict = error instanceof RaftError && conflictCodes.includes(error.code);
-      // An attempt at the last moment would turn this definite error into a timeout.
+      // Do not retry just before the deadline. The attempt would time out with an unknown outcome,
+      // whereas this error tells the caller that nothing has changed.
       if (!isConflict || remainingMs() < 2 * delayMs) {
         throw error;
       }

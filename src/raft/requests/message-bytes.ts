@@ -5,8 +5,9 @@ import { RaftError } from '../errors.ts';
 const maxMessageBytes = 4 * 1024 * 1024;
 
 /**
- * Small messages share buffers, because allocating one costs more than filling it. The buffers are
- * small, because one message in the log keeps its rejected neighbours alive.
+ * Small messages are copied into shared buffers, because allocating a buffer costs more than
+ * filling it. The buffers are small, because one message in the log keeps its whole buffer in
+ * memory.
  */
 const pool = new ByteWriter(1024);
 

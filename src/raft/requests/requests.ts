@@ -15,7 +15,10 @@ export interface RequestRunnerDeps {
   readonly clock: Clock;
   /** The factor for retry delays. See `timeScaleOf`. */
   readonly timeScale: number;
-  /** Returns the node's driver. Throws `stopped` if the node no longer accepts requests. */
+  /**
+   * Returns the node's driver. Throws `stopped` if the node no longer accepts requests. With
+   * `isAdmitted`, it still succeeds during a graceful stop.
+   */
   readonly driver: (isAdmitted?: boolean) => RaftDriver;
   /**
    * Returns this node's state, or null before it has started. The state remains available while the

@@ -31,7 +31,10 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
   /** Whether the request is safe to retry even if an earlier attempt may have taken effect. */
   readonly isIdempotent: boolean;
-  /** Whether the request continues an earlier call, so that a stopping node tries it once. */
+  /**
+   * Whether the request belongs to a call that began before any graceful stop. A node that is
+   * stopping still makes one attempt at such a request.
+   */
   readonly isAdmitted?: boolean;
   /** The size of the request's payload. A large request gets more time before it is sent again. */
   readonly payloadBytes?: number;
@@ -53,8 +56,11 @@ const slowLinkBytesPerMs = 250;
 /**
  * Retries a request until it succeeds, fails permanently, or runs out of time. An idempotent
  * request is also retried if its response is late; any other request keeps waiting for the
- * response. An attempt that the leader has confirmed may take `graceMs` longer, which is the rest
- * of the time, because a retry would only queue behind more messages.
+ * response.
+ *
+ * `attempt` gets its own timeout, and as `graceMs` the time from that timeout to the overall
+ * deadline. It may use the extra time if the leader has confirmed the request and only this node's
+ * application is behind, because a retry would not be faster.
  *
  * When time runs out, rejects with the last error if no attempt could have taken effect, and with
  * `timeout` otherwise.

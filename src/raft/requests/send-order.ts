@@ -1,7 +1,10 @@
-// Keeps a session's pipelined messages in order, like Go-Back-N. Each message names the latest
-// earlier one whose call is still in progress, and the cluster refuses it if it arrives before that
-// one. A refused message is *held*, and so is every new one. Once nothing is in flight any more,
-// they are all sent again in order. A call that has ended, in whatever way, holds up no other.
+// Keeps a session's pipelined messages in order, like Go-Back-N. Each message names its
+// predecessor: the latest earlier message whose call is still in progress. The cluster refuses a
+// message that arrives before its predecessor.
+//
+// A refused message is *held*, and while any message is held, new messages are held too. Once no
+// message is in flight, all held messages are sent in order. A message whose call has ended, even
+// with an error, no longer delays the others.
 
 import type { Clock } from '../../base/ports/clock.ts';
 import { Waiters, type WaitTimeout } from './waiters.ts';
@@ -40,14 +43,14 @@ export class SendOrder {
     return [...this.#active].reduce((latest, other) => (other < sequence ? Math.max(latest, other) : latest), 0);
   }
 
-  /** Resolves when it is this message's turn to be sent, or once it has ended. */
+  /** Holds a message. Resolves when it is this message's turn to be sent, or its call has ended. */
   async hold(sequence: number, limit: WaitTimeout<boolean>): Promise<void> {
     if (!this.#active.has(sequence)) {
       return;
     }
     const waiters = new Waiters(this.#clock);
     this.#held.set(sequence, waiters);
-    // This is deferred so that this caller is already waiting, and resumes in its turn.
+    // Defer the check until this caller is waiting below, so that all callers resume in order.
     this.#clock.soon(() => this.#resumeIfAllHeld());
     await waiters.until(() => !this.#held.has(sequence) || null, limit);
   }

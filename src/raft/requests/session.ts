@@ -164,7 +164,7 @@ export class Session<Result = unknown> {
     }
   }
 
-  /** Waits for a message's turn. Rejects if it must no longer be sent by then. */
+  /** Waits until a message may be sent. Rejects if it times out or is abandoned meanwhile. */
   async #hold(sequence: number, bytes: number, deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#ports;
     const onTimeout = () => {
@@ -210,7 +210,8 @@ export class Session<Result = unknown> {
     }
     const sequence = ++this.#lastSequence;
     this.#unacknowledged.add(sequence);
-    // A later message may be sent before this one's caller resumes, and must already follow it.
+    // Register the message now. A later message may be sent before this caller resumes, and must
+    // already name this message as its predecessor.
     this.#order.begin(sequence);
     return sequence;
   }
@@ -273,8 +274,8 @@ export class SessionMessage<Result = unknown> {
    * Like `Session.broadcast`, but may be called again after an error. An error is `definite` only
    * if no call so far can take effect. Concurrent calls share one attempt, which ends with the
    * timeout or signal of the first. The message is pending in its session until a call succeeds or
-   * `abandon` is called. Later messages do not wait for a retry, which rejects with `overtaken` if
-   * one of them was delivered first.
+   * `abandon` is called. Later messages of the session do not wait for this one to be retried. If
+   * one of them has been delivered first, the retry rejects with `overtaken`.
    */
   async broadcast(options: CallOptions = {}): Promise<number> {
     const { timeoutMs = this.#defaultTimeoutMs, signal } = checkCallOptions(options);
@@ -283,7 +284,10 @@ export class SessionMessage<Result = unknown> {
     return position;
   }
 
-  /** Like `broadcast`, but also waits for the state machine's result. Each call gets the first. */
+  /**
+   * Like `broadcast`, but also waits for the state machine's result. The message is applied only
+   * once, so repeated calls resolve to the same result.
+   */
   async apply(options: CallOptions = {}): Promise<AppliedMessage<Result>> {
     const { timeoutMs = this.#defaultTimeoutMs, signal } = checkCallOptions(options);
     try {
@@ -299,7 +303,8 @@ export class SessionMessage<Result = unknown> {
       }
       throw error;
     }
-    // Only now may the cluster forget the result, which this node might have needed a snapshot for.
+    // Release the message only after its result has arrived. Releasing lets the cluster forget the
+    // result, and a lagging node may have to get that result from another node's snapshot.
     this.#release();
     return this.#applied;
   }
@@ -334,7 +339,8 @@ export class SessionMessage<Result = unknown> {
   }
 
   async #send(timeoutMs: number, signal?: AbortSignal): Promise<number> {
-    // Without an `await`, so that a `stop` right after the call drains this message too.
+    // Take the sequence number synchronously if possible, so that a graceful `stop` right after
+    // this call still waits for the message.
     this.#sequence ??= this.#session.takeSequence();
     let remainingMs = timeoutMs;
     if (this.#sequence === null) {
@@ -342,7 +348,7 @@ export class SessionMessage<Result = unknown> {
       this.#sequence = reservation.sequence;
       remainingMs = reservation.remainingMs;
       if (this.#isAbandoned) {
-        // It was abandoned during the wait, so release the number that it has just been given.
+        // The message was abandoned during the wait, so release its new sequence number.
         this.abandon();
         throw new RaftError('already-acknowledged', 'the message was abandoned before it was sent', true);
       }

@@ -175,8 +175,8 @@ export function decodeBoot(path: string, bytes: Uint8Array): BootRecord & { owne
 }
 
 /**
- * Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file
- * in the backup.
+ * Throws if the directory is a backup, complete or not. Call this before locking the directory,
+ * because locking would leave a lock file in the backup.
  */
 export async function assertNotBackup(directory: Directory): Promise<void> {
   const owner = (await readBoot(directory))?.owner;
@@ -215,8 +215,9 @@ async function createEmptyLog(directory: Directory, names: readonly string[]): P
 }
 
 /**
- * Throws if there are entries or a snapshot. A first start writes the missing file before those, so
- * it was lost, or a backup or recovery was interrupted.
+ * Throws if the directory has log records or a snapshot although the file `missing` is absent. A
+ * node writes that file before any data, so either the file was lost, or a backup or recovery was
+ * interrupted.
  */
 async function requireNoData(directory: Directory, names: readonly string[], missing: string): Promise<void> {
   const missingFileError = (description: string) =>

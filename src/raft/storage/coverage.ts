@@ -38,8 +38,9 @@ export class SegmentCoverage {
   }
 
   /**
-   * Returns the segment in which an entry was last written, and the last index for which that is
-   * so. Later entries in that segment have been overwritten.
+   * Returns the number of the segment that holds the current version of the entry at `index`.
+   * `lastIndex` is that segment's last valid entry; any entries after it were overwritten in a
+   * later segment.
    */
   locate(index: number): { readonly number: number; readonly lastIndex: number } {
     const offset = this.#segments.findLastIndex(({ firstIndex }) => firstIndex <= index);
@@ -47,7 +48,7 @@ export class SegmentCoverage {
     return { number, lastIndex: (this.#segments[offset + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) - 1 };
   }
 
-  /** The number of segments that a snapshot at `to` makes obsolete, and one at `from` does not. */
+  /** Counts the segments that become obsolete when the snapshot index moves from `from` to `to`. */
   countBetween(from: number, to: number): number {
     return this.#segments.filter(({ firstIndex }) => firstIndex > from && firstIndex <= to).length;
   }

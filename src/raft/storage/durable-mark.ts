@@ -8,8 +8,9 @@ import type { LogReplay } from './log-replay.ts';
 import { segmentNameOf } from './segments.ts';
 
 /**
- * The file that records how far the log is synced. Its name sorts before the segments', so a copy
- * made in name order is never ahead of the log.
+ * The name of the file that records how far the log is synced. It sorts before the names of the log
+ * segments. A tool that copies a running node's files in name order therefore never copies a
+ * position that is beyond the copied log.
  */
 export const markFileName = 'durable';
 
@@ -24,15 +25,15 @@ const markCodec = record<SegmentOffset>((field) => ({ segment: field(u53), offse
 export type DurableMark = Awaited<ReturnType<typeof openMark>>;
 
 /**
- * Opens the `durable` file, a lower bound of the synced log. Without it, a truncated log would look
- * like a torn write.
+ * Opens the `durable` file. It holds the *mark*: a position up to which the log is known to be
+ * synced. Without it, a truncated log would look like a torn write.
  *
  *   preamble | checksum of the rest (u32) | segment number (u53)
  *   | offset of the end of a synced group (u53)
  *
  * The mark is written after the log's sync, so it is never ahead of the log. It is not synced, and
- * nothing waits for it. Its write errors are ignored: an old, torn or missing mark only detects
- * less, and the log's own writes report a failing disk.
+ * nothing waits for it. Its write errors are ignored: an old, torn or missing mark only weakens the
+ * check for truncation, and the log's own writes report a failing disk.
  */
 export async function openMark(clock: Clock, directory: Directory) {
   const file = await directory.open(markFileName);

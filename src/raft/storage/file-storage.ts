@@ -37,7 +37,10 @@ export interface FileStorageOptions {
    * full.
    */
   readonly snapshotChunkBytes?: number;
-  /** The space for the log that followers need, in addition to twice the snapshot's size. */
+  /**
+   * The log that is kept on disk for lagging followers may take this many bytes, plus twice the
+   * snapshot's size.
+   */
   readonly catchUpBytes?: number;
   /** Whether the caller has created and locked the directory, and will unlock it. */
   readonly isLocked?: boolean;
@@ -172,7 +175,10 @@ export class FileStorage implements Storage {
     }
   }
 
-  /** The snapshot covers these entries, so damage to them need not stop the node. */
+  /**
+   * Reads compacted entries for a lagging follower. If they are damaged, this deletes them and
+   * returns null. The node need not stop, because the snapshot covers these entries.
+   */
   async #readRetained(range: LogRange): Promise<LogSlice | null> {
     const retained = present(this.#retained, 'storage is open');
     try {
@@ -257,7 +263,7 @@ export class FileStorage implements Storage {
       return;
     }
 
-    // The protocol has not asked for this write, so it must not hear of its completion.
+    // The protocol did not request this write, so it must not be told when the write completes.
     const { term, votedFor } = opened.replay.image;
     const { index } = restart;
     const restartAfter = { index, term: restart.term };

@@ -343,7 +343,10 @@ export function liveSegmentNumbers(names: readonly string[]): number[] {
   return numbers.slice(Math.max(0, first));
 }
 
-/** Replays the log. Entries before `firstIndex` are not kept, since they may not fit in memory. */
+/**
+ * Replays the log. Entries before `firstIndex` are discarded as they are read, because the whole
+ * log may not fit in memory.
+ */
 export async function readLog(directory: Directory, names: readonly string[], firstIndex = 0): Promise<LogReplay> {
   const replay = new LogReplay();
   for (const number of liveSegmentNumbers(names)) {

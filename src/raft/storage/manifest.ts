@@ -76,7 +76,7 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
     }
   }
 
-  // A backup at the root of a file system has a `lost+found` beside it.
+  // Ignore `lost+found`, which exists if the backup is at the root of a file system.
   const unlistedFile = names.find(
     (name) => name !== manifestName && name !== 'lost+found' && !decoded.files.some((file) => file.name === name),
   );
@@ -87,8 +87,8 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
 }
 
 /**
- * Uses SHA-256, because a CRC of a whole file does not change when a block is replaced together
- * with its own trailing CRC.
+ * Returns a file's size and hash. The hash is SHA-256, because these files contain CRCs: the CRC of
+ * a whole file does not change if a block is replaced together with its own trailing CRC.
  */
 async function summarize(directory: Directory, name: string): Promise<FileSummary> {
   const file = await directory.open(name, 'read');

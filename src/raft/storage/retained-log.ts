@@ -1,10 +1,10 @@
-// The part of the log that a snapshot covers, and that stays on disk for followers that are
-// catching up. Without it, a follower whose snapshot takes longer to arrive than the leader takes
-// to make the next one would get snapshot after snapshot.
+// The *retained log* is the part of the log that a snapshot covers, but that stays on disk for
+// followers that are catching up. Without it, a slow follower could receive snapshot after
+// snapshot, because the leader would compact its log again during each transfer.
 //
-// A link that can carry the writes at all delivers a snapshot before as many bytes are written. So
-// the space for this log grows with the snapshot. A follower that needs more is given up, and gets
-// a newer snapshot.
+// The size limit of the retained log grows with the snapshot's size. If a follower's connection can
+// keep up with new writes at all, the log grows by less than the snapshot's size during a transfer.
+// A follower that needs more log than the limit allows gets a newer snapshot instead.
 
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { LogSlice } from '../protocol/events.ts';
@@ -32,7 +32,10 @@ export class RetainedLog {
   readonly #directory: Directory;
   readonly #log: SegmentedLog;
   readonly #coverage: SegmentCoverage;
-  /** The most recently used first: one for each follower, and one for crossing into the next. */
+  /**
+   * An LRU cache of decoded segments, most recently used first. It holds one segment per lagging
+   * follower, and one more for reads at a segment boundary.
+   */
   #cache: readonly DecodedSegment[] = [];
   #followerCount = 0;
 
@@ -43,7 +46,10 @@ export class RetainedLog {
     this.#coverage = coverage;
   }
 
-  /** Advances `index` after a snapshot. Returns those of the followers' indexes that are kept. */
+  /**
+   * Advances `index` after a snapshot. `catchUpIndexes` are the indexes after which followers need
+   * the log. Returns the ones for which compacted entries are kept, within `maxSegments` segments.
+   */
   advance(snapshotIndex: number, catchUpIndexes: readonly number[], maxSegments: number): number[] {
     const kept = catchUpIndexes
       .filter((index) => index >= this.index && index < snapshotIndex)
@@ -97,7 +103,10 @@ export class RetainedLog {
   }
 }
 
-/** A log that was restarted after a leader's snapshot has only the term of that entry. */
+/**
+ * Whether the segment knows the term of the entry at `index`. If the log was reset after a leader's
+ * snapshot, the segment also knows the term of the entry just before its first one.
+ */
 function hasTermAt({ prevLogTerm, entries }: DecodedSegment, index: number): boolean {
   const firstIndex = prevLogTerm === null ? entries.first : entries.first - 1;
   return index >= firstIndex && index <= entries.last;

@@ -180,8 +180,8 @@ export class SegmentedLog {
 
   #prepareNextSegment(): void {
     const { end } = this.#current;
-    // Do not create the next segment while this one has only its header, which may be half of a
-    // small segment. Only the last may be empty.
+    // Create the next segment once the current one is half full and has a record. The header alone
+    // can fill half of a tiny segment, but only the log's last segment may be empty.
     if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes) {
       return;
     }

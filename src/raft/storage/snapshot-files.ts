@@ -74,7 +74,7 @@ export class SnapshotFiles {
     return await this.#withReader(index, (reader) => reader.read(offset, maxBytes));
   }
 
-  /** Deletes all snapshots but the two newest, and those at `keptIndexes`. */
+  /** Deletes old snapshots. It keeps the two newest, and the snapshots at `keptIndexes`. */
   async prune(keptIndexes: readonly number[]): Promise<void> {
     const obsolete = this.#indices.slice(maxSnapshots).filter((index) => !keptIndexes.includes(index));
     this.#indices = this.#indices.filter((index) => !obsolete.includes(index));

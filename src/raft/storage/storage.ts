@@ -13,12 +13,13 @@ export interface Storage {
    * Stores a chunk of a snapshot taken by this node. Chunks arrive in order, and offset 0 starts a
    * new snapshot. Once `done` is called, the caller may reuse the buffer. For the last chunk,
    * `done` also signals that the snapshot is durable, so the log entries it covers may be deleted.
-   * The two newest snapshots are kept, and what `StorageEvents` asks for.
+   * The storage keeps the two newest snapshots, and those named by `catchUpIndexes` and
+   * `pinnedSnapshots`.
    */
   saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
    * Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently.
-   * Only the first and the last chunk have the snapshot's sessions.
+   * Only the first and the last chunk have the session table in their metadata.
    */
   receiveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
@@ -26,7 +27,10 @@ export interface Storage {
    * stored.
    */
   readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotChunk | null>): void;
-  /** The index after which the log is kept: that of the newest snapshot, or of a follower. */
+  /**
+   * The index after which the log is kept on disk. It is the newest snapshot's index, or lower if a
+   * lagging follower needs earlier entries.
+   */
   readonly retainedIndex: number;
   /** Reads at least one entry. The result is null if `prevLogIndex` is below `retainedIndex`. */
   readLog(range: LogRange, done: Callback<LogSlice | null>): void;
@@ -63,11 +67,12 @@ export interface StorageEvents {
   /** Reports that no further write will become durable, so the node must stop. */
   onFailure(error: ChaosError): void;
   /**
-   * Asked before files are deleted. Followers still need the log after these indexes, and any
-   * snapshots at them. The storage keeps those, unless they take too much space.
+   * Returns the indexes after which followers still need the log. The storage calls this before it
+   * deletes files. It keeps those entries, and any snapshots at these indexes, unless they take too
+   * much space.
    */
   catchUpIndexes?(): readonly number[];
-  /** Reports that the storage no longer keeps the log after one of those indexes. */
+  /** Reports that the storage no longer keeps entries that a follower needs to catch up. */
   onCatchUpAbandoned?(reason: string): void;
   /** Returns the indexes of the snapshots that must not be deleted, however old they are. */
   pinnedSnapshots?(): readonly number[];

@@ -48,8 +48,8 @@ export type Frame =
    */
   | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition)
   /**
-   * Follows each `pong` while there are members that the receiver may be unable to find (see
-   * `Roster.addressesToRelay`).
+   * Relays the addresses of members that the receiver may be unable to find. While there are any,
+   * this frame follows each `pong` (see `Roster.addressesToRelay`).
    */
   | { readonly kind: 'addresses'; readonly members: readonly AdvertisedAddress[] }
   /** Takes the place of `hello` to ask for a directory id. The node `to` sends one `pong`. */
@@ -137,8 +137,9 @@ export function encodeFrame(frame: Frame): Uint8Array {
  * it returns null. `next` throws `malformed` for a corrupt or oversized frame, and `newer-version`
  * for a hello in a newer protocol version. After either error, the rest of the stream is unusable.
  *
- * Frames hold views into the chunks. A frame is copied if it spans several chunks, or is a small
- * part of one: its payloads stay in the log, and must not keep the other frames alive.
+ * Frames hold views into the chunks. A frame is copied if it spans several chunks. It is also
+ * copied if it is a small part of a chunk, because its payloads stay in the log and would keep the
+ * whole chunk in memory.
  */
 export class FrameReader {
   /** The maximum length of a frame body. It may be changed between frames. */

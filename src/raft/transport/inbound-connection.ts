@@ -104,8 +104,8 @@ export class InboundConnection {
       this.#onFrame(frame);
     }
 
-    // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a
-    // large frame.
+    // While a large frame is arriving, send pongs unasked. The sender's next ping is stuck behind
+    // that frame, and without pongs the sender would close the connection as dead.
     const isInsideFrame = this.#fragment.bytes > 0 || this.#reader.hasPartialFrame;
     if (isInsideFrame && nowMs(this.#clock) - this.#lastPongMs > maxPongGapMs) {
       this.#schedulePong();

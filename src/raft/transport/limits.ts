@@ -41,7 +41,10 @@ export const maxUnknownNodes = 16;
 
 export const handshakeTimeoutMs = 5000;
 export const pingIntervalMs = 250;
-/** How long a node may receive one frame without replying. It is below any peer's `idleMs`. */
+/**
+ * While a large frame is arriving, the receiver sends a pong after this long even without a ping.
+ * The value is below any peer's `idleMs`, so that the sender keeps the connection open.
+ */
 export const maxPongGapMs = 300;
 /**
  * How long a peer may be disconnected before a notice is issued, in milliseconds. Most restarts
@@ -62,7 +65,10 @@ export interface LinkTimeouts {
   readonly queueDelayMs: number;
   /** The initial delay before reconnecting to a peer. It doubles after each failure. */
   readonly reconnectDelayMs: number;
-  /** Its limit for an unresponsive peer. It is short, to reconnect quickly after a partition. */
+  /**
+   * The maximum reconnect delay for an unresponsive peer. It is short, so that nodes reconnect
+   * quickly after a partition.
+   */
   readonly maxReconnectDelayMs: number;
 }
 
@@ -74,9 +80,11 @@ export function linkTimeouts([minElectionMs, maxElectionMs]: Timing['electionTim
   const maxMs = 10_000;
   const scale = timeScaleOf(minElectionMs);
   return {
-    // Not scaled: TCP and TLS take several round trips, and a learner may be far away.
+    // Allow at least 500 ms even with short election timeouts: TCP and TLS take several round
+    // trips, and a learner may be far away.
     connectMs: Math.min(maxMs, Math.max(500, maxElectionMs)),
-    // Pings cost as much as heartbeats, so only the wait for their replies gets shorter.
+    // Short election timeouts shorten only the wait for a pong. The ping interval stays fixed,
+    // because a ping costs as much as a heartbeat.
     idleMs: Math.min(maxMs, Math.max(pingIntervalMs + Math.round(750 * scale), minElectionMs)),
     queueDelayMs: minElectionMs / 6,
     reconnectDelayMs: 100 * scale,

@@ -102,7 +102,7 @@ export class OutageTracker {
     return this.#attempt === null ? [] : [this.#attempt];
   }
 
-  /** Records a connection attempt. The first of an outage starts the timer for its notice. */
+  /** Records a connection attempt. An outage's first attempt starts the timer for the notice. */
   onAttempt(address: string, reason: FailureReason): void {
     this.#attempt = this.#toProblem(address, reason);
     this.#isRejected = false;

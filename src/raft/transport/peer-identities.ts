@@ -32,7 +32,8 @@ type Identity = Omit<Hello, keyof NodeInfo>;
  * A node that fails a check is refused permanently, because a majority that included it could lose
  * acknowledged messages.
  *
- * The ids guard against mistakes and are no secret. The first directory id heard for a name counts.
+ * The ids guard against mistakes, not attacks. A node trusts the first directory id that it sees
+ * for each name.
  */
 export class PeerIdentities {
   readonly #store: IdentityStore;
@@ -141,8 +142,9 @@ export class PeerIdentities {
   }
 
   /**
-   * Binds a joining node to the cluster of an admitted node. Calls `done` once that is durable, or
-   * at once if there is nothing to store.
+   * On a joining node, stores the `foundersId` (the checksum of the initial members' names) from
+   * the hello of an accepted peer. Calls `done` once it is durable, or at once if there is nothing
+   * to store.
    */
   adoptFounders({ foundersId }: Hello, done: Callback<void>): void {
     if (this.#hasDurableFounders || foundersId === null) {

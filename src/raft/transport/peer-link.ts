@@ -110,7 +110,8 @@ export class PeerLink {
     if (this.#isDown || this.#onDrained !== null || this.#phase === 'stopped') {
       return false;
     }
-    // Frames share their buffers with those for other peers, so one that has to wait is copied.
+    // Copy a frame that has to wait. It shares a buffer with frames for other peers, and would keep
+    // that whole buffer in memory.
     if (this.#phase !== 'open' || this.#queue.isBacklogged) {
       frame.bytes = unpinned(frame.bytes);
     }
@@ -145,8 +146,7 @@ export class PeerLink {
   /** Skips the remaining reconnect delay. Called when the peer appears to be reachable. */
   retryNow(): void {
     this.#isDown = false;
-    // An attempt that is in progress may still fail, and must not be followed by the long delay of
-    // an earlier rejection.
+    // Reset the backoff, so that if an attempt in progress fails, the next one follows quickly.
     this.#delayMs = this.#ports.timeouts.reconnectDelayMs;
     if (this.#phase === 'waiting') {
       this.#connect();
@@ -258,7 +258,7 @@ export class PeerLink {
     } else if (frame.kind === 'pong') {
       this.#onPong(connection, frame);
     } else if (frame.kind === 'addresses') {
-      // Only a pong proves that the right node has answered.
+      // Trust the addresses only after a pong has proved that the right node is answering.
       if (this.#phase === 'open') {
         this.#ports.onAddresses(frame.members);
       }

@@ -5,9 +5,9 @@
 //   Roster              which nodes may connect, and at which addresses they are
 //   PeerIdentities      whether a node still has the same data directory and log
 //
-// A node is *admitted* once its hello has passed the checks of the last two (see `#onHello`). The
-// rule behind them: a member that may have lost its votes or entries must never count toward a
-// majority.
+// A node is *admitted* once its hello has passed the checks of `Roster` and `PeerIdentities` (see
+// `#onHello`). These checks enforce one rule: a member that may have lost its votes or entries must
+// never count toward a majority.
 //
 // A *hello* is the first frame on a connection. It carries the ids that reveal such a loss: the
 // *directory id* of the sender's data directory, the *incarnation ids* of its latest starts, and
@@ -172,7 +172,8 @@ export class PeerTransport implements Transport {
     const events = present(this.#events, 'the transport must be started before it sends');
     const number = ++this.#lastMessageNumber;
     const name = messageId(id, boot, number);
-    // Raft itself resends all other messages.
+    // Only forwarded requests need a report if they are dropped from the queue later. Raft itself
+    // resends lost protocol messages.
     const onDropped = message.kind === 'forward' ? () => events.onDropped(to, message, name, false) : undefined;
     if (this.#enqueue(to, message, number, revise, onDropped)) {
       events.onSent(to, message, name);
@@ -195,7 +196,11 @@ export class PeerTransport implements Transport {
     return this.#roster.clientAddressOf(id);
   }
 
-  /** Compares a node's directory id with the one remembered for its name, if there is one. */
+  /**
+   * Asks a node for its directory id, and compares it with the id remembered for its name. Returns
+   * `lost` if they differ, `silent` if the node does not respond, and `valid` if they match or no
+   * id is remembered.
+   */
   async checkDirectory(peer: Peer, timeoutMs: number, signal?: AbortSignal): Promise<'valid' | 'lost' | 'silent'> {
     const knownId = this.#identities.idOf(peer.id);
     const actualId =
@@ -264,8 +269,8 @@ export class PeerTransport implements Transport {
     } else if (link !== undefined) {
       link.setAddresses(addresses);
     } else {
-      // The peer keeps one connection from this node, so a link from before its removal would
-      // displace the new one.
+      // If the peer was removed and added again, stop its old link. The peer keeps only one
+      // connection from this node, so the old link could displace the new one.
       this.#leaving.get(id)?.stop();
       this.#links.set(id, this.#createLink(id, addresses));
     }
@@ -442,7 +447,7 @@ export class PeerTransport implements Transport {
     this.#identities.addPeers(members, this.#saveCallback(`the directory ID of ${names}`, onSaved));
   }
 
-  /** Returns the callback for a write to disk. If that fails, a notice calls the data `text`. */
+  /** Returns the callback for a disk write. `text` names the data in the notice about a failure. */
   #saveCallback(text: string, onSaved: () => void = () => {}): Callback<void> {
     return (outcome) => {
       if (outcome.ok) {
@@ -469,7 +474,7 @@ export class PeerTransport implements Transport {
       this.#correctDirectoryIds(peerDirectoryIds);
     }
 
-    // An id is stored only if a member reports it of a member.
+    // Store a new id only if both the reporting node and the id's owner are members.
     const reported = [...peerDirectoryIds, [from, directoryId] as const];
     const unknown = reported.filter(([id]) => !this.#identities.isKnown(id));
     const members = this.#roster.isPeer(from) ? unknown.filter(([id]) => this.#roster.isPeer(id)) : [];
@@ -511,7 +516,7 @@ export class PeerTransport implements Transport {
     if (mismatched.length === 0) {
       return;
     }
-    // Only a remembered id can mismatch.
+    // `idOf` cannot return null here, because a mismatch requires a remembered id.
     const oldIds = mismatched.map(([id]) => ({ id, directoryId: this.#identities.idOf(id)! }));
     this.#addPeers(toKnownPeers(mismatched));
 

@@ -1,4 +1,5 @@
-// Which nodes may connect to this one, and where to reach them. A node's address has four sources:
+// Tracks which nodes may connect to this node, and where to reach them. A *hello* is the first
+// frame on a connection. A node's address has four sources:
 //
 //   logged       the latest configuration in the log
 //   configured   this node's `peers` setting
@@ -71,7 +72,7 @@ interface AdmittedNode {
  * - Nodes that report a newer configuration. This node may have been down while they were added, or
  *   may be waiting to join.
  *
- * A hello is taken at its word. Keeping strangers out is the task of TLS.
+ * The contents of a hello are trusted. Authentication is left to TLS.
  */
 export class Roster {
   readonly #self: LocalNodeInfo;
@@ -207,9 +208,10 @@ export class Roster {
   }
 
   /**
-   * Returns the addresses of the members that `to` may be unable to find, because one of the two is
-   * not at its address in the log. A node that has moved cannot always say so itself: it may have
-   * missed the change that added the other, or both may have moved.
+   * Returns the addresses to pass on to the node `to`. A member's address is included if that
+   * member or `to` is no longer at its address in the log. A node that has moved cannot always
+   * announce its address itself: it may have missed the change that added the other node, or both
+   * may have moved.
    */
   addressesToRelay(to: NodeId): readonly AdvertisedAddress[] {
     const hasMoved = (id: NodeId): boolean => this.#admitted.get(id)?.info.address !== this.#peers.get(id);
@@ -250,8 +252,9 @@ export class Roster {
   }
 
   /**
-   * Configurations are compared as logs are in an election. The index alone would not do: a deposed
-   * leader may have left this node an uncommitted configuration far beyond the cluster's log.
+   * Whether the sender is a member or knows a newer configuration. Configurations are compared by
+   * term and then by index, like logs in an election. The index alone is not enough: a deposed
+   * leader may have left this node an uncommitted configuration at a very high index.
    */
   #isAllowed({ from, configurationIndex, configurationTerm }: NodeInfo): boolean {
     const isNewer =

@@ -17,7 +17,10 @@ const frameOverheadBytes = 256;
 
 export interface QueuedFrame {
   bytes: Uint8Array;
-  /** Returns the bytes that are still to be sent, or null for none. See `Transport.send`. */
+  /**
+   * Called with the frame's bytes just before they are sent. Returns the bytes to send instead, or
+   * null to drop the frame. See `Transport.send`.
+   */
   readonly revise: ((bytes: Uint8Array) => Uint8Array | null) | undefined;
   readonly onDropped?: (() => void) | undefined;
 }
@@ -159,8 +162,9 @@ export class SendQueue {
   }
 
   /**
-   * Returns the bytes of the first ordered frame, or null if it is withdrawn. A frame that changes
-   * starts over, and the peer never completes the fragments that it has of the old one.
+   * Calls `revise` on the first ordered frame, and returns the bytes to send, or null to drop the
+   * frame. If the bytes have changed, sending starts again at the first byte, and the peer discards
+   * any fragments of the old version.
    */
   #reviseHead(head: QueuedFrame): Uint8Array | null {
     const { bytes, revise } = head;
@@ -200,7 +204,8 @@ export class SendQueue {
   /** Returns the periodic ping. Call this every `pingIntervalMs` while there is a connection. */
   tick(): Uint8Array {
     this.#window.decay(nowMs(this.#clock));
-    // A peer that acknowledges nothing is not slow but unreachable, which has its own notice.
+    // Sample only if the peer has acknowledged something. Otherwise it is unreachable, not slow,
+    // and a different notice reports that.
     if (this.#tickBytes > 0) {
       this.#sampleSaturation();
     }

@@ -19,9 +19,9 @@ const wanBytesPerMs = 50_000;
  * comparison.
  */
 const idleRoundTrips = 100;
-/** The most that one pong multiplies the bytes in flight by. */
+/** One pong can grow the window to at most this multiple of the bytes in flight. */
 const maxGrowthFactor = 2;
-/** The window may always grow to what the recent throughput carries in this time. */
+/** The window may always grow to hold this many milliseconds of data at the recent throughput. */
 const sustainedMs = 15;
 /** An underused window shrinks to this multiple of the peak number of bytes in flight. */
 const peakHeadroom = 4;
@@ -39,9 +39,9 @@ interface Ping {
 /**
  * Limits the bytes in flight on one connection, so that they cannot fill the buffers of the kernel
  * and the network and delay a heartbeat there. Pings measure the round-trip time. As in LEDBAT (RFC
- * 6817), the window grows while that time is at most `queueDelayMs` above the base time, and
- * shrinks otherwise. Bytes in the socket cannot be overtaken, so the window also stays as small as
- * the round-trip time permits.
+ * 6817), the window grows while that time is at most `queueDelayMs` above the *base* round-trip
+ * time (that of an unloaded link), and shrinks otherwise. Its growth is also capped (see
+ * `#growthLimitBytes`), because a heartbeat cannot overtake bytes that are already in the socket.
  */
 export class SendWindow {
   readonly #queueDelayMs: number;
@@ -170,7 +170,10 @@ export class SendWindow {
     this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
   }
 
-  /** The window grows beyond a harmless size only if a long link or a heavy load needs that. */
+  /**
+   * Returns the size to which the window may grow. That is normally small enough not to cause an
+   * election if the link slows down, but larger if a long round trip or a heavy load requires it.
+   */
   #growthLimitBytes(rttMs: number): number {
     // Even a degraded link drains this much in three queue delays, or half an election timeout.
     const harmlessBytes = 3 * this.#queueDelayMs * degradedBytesPerMs;

@@ -26,8 +26,9 @@ export interface Transport {
   /**
    * Sends a message, or drops it if the other node is neither a peer nor connected to this one.
    *
-   * A transport that queues the message must call `revise` before it leaves the queue. That returns
-   * the same message, a shorter one to send in its place, or null if it must no longer be sent.
+   * A transport that queues the message must call `revise` just before the message leaves the
+   * queue. `revise` returns the same message, a shorter one to send in its place, or null if it
+   * must no longer be sent.
    */
   send(to: NodeId, message: Message, revise?: (queued: Message) => Message | null): void;
   /**
@@ -49,8 +50,9 @@ export interface TransportEvents {
   onReceived(from: NodeId, message: Message, id: string): void;
   onSent(to: NodeId, message: Message, id: string): void;
   /**
-   * Reports that a message was not sent: the peer is unknown or down, or its queue is full. For a
-   * `forward`, this follows `onSent` if the connection closes before it has been written in full.
+   * Reports that a message was not sent: the peer is unknown or down, or its queue is full. A
+   * `forward` message is also reported here after `onSent`, if its connection closes before it has
+   * been written in full.
    */
   onDropped(to: NodeId, message: Message, id: string, isQueueFull: boolean): void;
   /**
@@ -61,9 +63,9 @@ export interface TransportEvents {
 }
 
 /**
- * Whether a message overtakes the messages that wait for bandwidth. The others keep their order:
- * those that carry entries, snapshots or requests, and the heartbeats that refer to entries sent
- * before them, which a follower would reject if they came early.
+ * Whether a message may overtake others in the send queue. Messages that carry entries, snapshots
+ * or requests may not. Neither may a heartbeat that refers to earlier entries, because the follower
+ * would reject it if it arrived before them.
  */
 export function isUrgent(message: Message): boolean {
   if (message.kind === 'append-entries') {
