@@ -1,3 +1,7 @@
+// The boundary between the library and the user's application. A message's *position* is its number
+// in the order of delivery, starting at 1. A message that is sent in a *session* may be retried, so
+// its result is stored (see session-results.ts).
+
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import { decodePlainData } from './codec/plain-data.ts';
 import type { AnyStateMachine, StoredPosition } from './config.ts';

@@ -1,3 +1,6 @@
+// *Notices* are a node's messages to its operator, such as "a peer is unreachable". They go to the
+// `onNotice` callback. This file lists their codes, and suppresses repeats.
+
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 
 /** The kind of notice. Codes are stable across versions, so alerts can rely on them. */

@@ -1,5 +1,6 @@
-// The results of session messages, with which any node answers a retry (dissertation, section 6.3).
-// The protocol maps a message's stamp to its position, and this maps the position to the result.
+// Stores the state machine's results for messages sent in a session, so that any node can answer a
+// retry (Ongaro's dissertation, section 6.3). The protocol maps a message's session and sequence
+// number to its position in the delivery order, and this file maps the position to the result.
 //
 // A node that restores a snapshot never applies its messages, so the results are part of its data:
 //

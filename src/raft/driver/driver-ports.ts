@@ -1,3 +1,5 @@
+// The settings, dependencies and callbacks of `RaftDriver` (driver.ts).
+
 import type { ChaosError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';

@@ -1,3 +1,5 @@
+// Implements `Raft.whileLeading`, which runs a user's function only while this node is the leader.
+
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { CallOptions, LeaderChange } from '../config.ts';
 import type { AppliedMessage } from '../local-application.ts';

@@ -1,3 +1,6 @@
+// Commits log entries: decides on the leader when an entry is committed, and on every node delivers
+// the committed entries. Section numbers refer to the Raft paper.
+
 import { assert } from '../../base/assert.ts';
 import { applyEntry } from './applied.ts';
 import { latestConfiguration, quorumValue } from './configuration.ts';

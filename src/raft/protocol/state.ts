@@ -189,6 +189,7 @@ export interface MembershipChange {
   /** The clients that requested this change. */
   readonly requesters: readonly Requester[];
   readonly target: Configuration;
+  /** Whether to skip `rollCall`, the check that a majority of the future voters is alive. */
   readonly force: boolean;
   /**
    * The entry that a majority of the future voters must store, and the number of quorum checks

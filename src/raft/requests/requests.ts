@@ -1,3 +1,6 @@
+// Runs a user's request from its first attempt to its final outcome. An error is *definite* if the
+// request can never take effect; otherwise its outcome is unknown. retry.ts has the retry policy.
+
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { RaftDriver } from '../driver/driver.ts';
 import { LeaderRetryGate } from '../driver/leader-retry-gate.ts';

@@ -1,3 +1,6 @@
+// A backup's *manifest* lists its files with their sizes and hashes, so that a restore can detect
+// an incomplete or damaged backup.
+
 import { createHash } from 'node:crypto';
 import { ChaosError } from '../../base/errors.ts';
 import { list, record, text, u53 } from '../codec/values.ts';

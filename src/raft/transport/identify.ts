@@ -5,8 +5,8 @@ import { maxReplyBytes } from './limits.ts';
 import type { Peer } from './transport.ts';
 
 /**
- * Asks a node for its directory id, which changes nothing on either side. Resolves to null if there
- * is no valid response in time.
+ * Asks a node for the random id of its data directory, over a temporary connection. Neither side
+ * records anything. Resolves to null if there is no valid response in time.
  */
 export function requestDirectoryId(
   clock: Clock,

@@ -1,3 +1,5 @@
+// Tracks why a peer is disconnected, and explains it in notices to the operator and in errors.
+
 import type { ChaosError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { descriptorRemedies } from '../errors.ts';
