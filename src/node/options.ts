@@ -79,7 +79,7 @@ export type RaftSettings = Pick<
   | 'limits'
 >;
 
-// Built once, because a swarm parses the options many times for each run that it draws.
+// These parsers are built once, because a swarm parses the options many times for each run.
 const snapshotEveryType = integerType(1, 1e9);
 const intervalType = durationType(1);
 const clockDriftType = numberType(0, 1);

@@ -1,6 +1,10 @@
-// Draws the built-in node's options for one run of a swarm. Small limits and frequent snapshots let
-// a short, light run reach the code that otherwise needs a heavy load. Each option draws from its
-// own fork of the generator, so that changing one choice does not shift the others' random numbers.
+// Chooses random options for the built-in node in one run of a swarm. Small limits and frequent
+// snapshots let a short, light run reach the code that otherwise needs a heavy load. Each option
+// draws from its own fork of the generator, so that changing one choice does not shift the others'
+// random numbers.
+//
+// A run is *dense* if it has a nemesis with `every=dense`, which injects many short faults that
+// protocol events trigger.
 
 import type { Random } from '../base/random.ts';
 import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
@@ -11,7 +15,8 @@ type Nemeses = SwarmRunInfo['nemeses'];
 
 /**
  * Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user
- * may have set. Dense runs get few heartbeats per timeout, because those cost CPU time.
+ * may have set. Dense runs get few heartbeats per timeout, because simulating heartbeats costs CPU
+ * time.
  */
 export function randomTiming(random: Random, options: SystemOptions, isDense: boolean): SystemOptions {
   const { heartbeatIntervalMs } = raftSettings(options).timing;
@@ -52,8 +57,11 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
 }
 
 /**
- * Dense partitions and pauses end long before the usual timeout, so only impatient callers give up.
- * After a single fault, only patient ones are still waiting when the cluster must serve again.
+ * Overrides the node's request timeout where the default would hide bugs:
+ * - Dense partitions and pauses end long before the default timeout. Half of these runs get a short
+ *   timeout, so that some requests time out during a fault.
+ * - A run with a fault at a fixed time (`at`) gets a long timeout, so that requests are still
+ *   waiting when the cluster recovers.
  */
 function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo): SystemOptions {
   const [minElectionMs] = raftSettings(options).timing.electionTimeoutMs;
@@ -71,7 +79,7 @@ function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo
  */
 function randomApplication(random: Random, { nemeses, options }: SwarmRunInfo): ApplicationKind {
   const { application: given, applyDelayMs, streamDelayMs } = raftSettings(options);
-  // The limits must fit an application that the scenario or the user has chosen.
+  // Keep an application that the scenario or the user has chosen, so that the limits fit it.
   if (given !== raftOptions.application.default) {
     return given;
   }
@@ -106,7 +114,7 @@ const weightedApplications: readonly ApplicationKind[] = [
   'deliveries',
 ];
 
-/** The limits for padding, each with the number of messages up to which a run stays fast. */
+/** The possible padding limits. Each is used only in runs with at most `maxMessages` messages. */
 const paddingLimits = [
   { bytes: 3000, maxMessages: Number.POSITIVE_INFINITY },
   { bytes: 30_000, maxMessages: 1000 },
@@ -144,7 +152,8 @@ function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
  */
 function randomSnapshotEvery(random: Random, messages: number, nemeses: Nemeses): number | null {
   const isNeeded = waitsForSnapshots(nemeses);
-  // Dense faults have other triggers too, and without snapshots, logs are repaired entry by entry.
+  // A quarter of the runs have no snapshots, so that logs are repaired entry by entry. That
+  // includes dense runs, whose faults have other triggers besides snapshots.
   if (random.integer(1, 4) === 1 && (!isNeeded || hasDenseFaults(nemeses))) {
     return null;
   }
@@ -180,7 +189,7 @@ function randomLimits(
     { maxEntriesPerMessage: 200, maxInflightMessages: 4 },
   ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * inFlight);
 
-  // The snapshots of a dense run are small, and should still take several chunks, but not hundreds.
+  // Dense runs have small snapshots. These sizes split one into several chunks, but not hundreds.
   const denseChunkBytes = [16, 40, 150].map((bytes) => bytes + paddingBytes / 10);
   const limits = {
     segmentBytes: random.pick([2000, 10_000, 50_000]),

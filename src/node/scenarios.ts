@@ -1,12 +1,14 @@
-// The faults that the built-in node survives, and the scenarios that need its own options or
-// guarantees. Its swarms also get those of every system (controller/scenarios/table.ts).
+// The faults that the built-in node must survive, and the test scenarios that are specific to it. A
+// *scenario* is a combination of faults, node options and load. Its `weight` says how often a swarm
+// chooses it. Swarms also use the general scenarios in controller/scenarios/table.ts.
 
 import type { ScenarioDefinition } from '../system/definition.ts';
 import type { SystemOptions } from '../system/tuning.ts';
 import { raftSettings } from './options.ts';
 
 export function raftFaults(options: SystemOptions): readonly string[] {
-  // Leases assume a bounded clock drift.
+  // Leases assume a bounded clock drift, so with leases, the only clock faults are wall-clock
+  // jumps.
   const clock = raftSettings(options).timing.leaseClockDrift === undefined ? 'clock' : 'clock:fault=jump';
   return ['partition', 'kill', 'pause', 'power', 'disk', clock, 'membership', 'transfer', 'network', 'restart'];
 }
@@ -15,9 +17,11 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
   const { timing, application, bug } = raftSettings(options);
   const electionMs = Math.ceil(timing.electionTimeoutMs[0]);
   const hasStateMachine = application !== 'deliveries';
-  // Other applications than the default may lack the code of a planted bug.
+  // The scenarios with slow snapshot streams switch to another application. They are disabled if a
+  // bug is planted, because only the default application is sure to contain that bug.
   const mayStream = hasStateMachine && bug === null;
-  // These runs are short, and their writes never pause for a node that is behind.
+  // A short run with enough clients that writes continue while one node is behind. The rate is
+  // given in operations per election timeout.
   const steadyLoad = (operationsPerTimeout: number) => ({
     rate: Math.ceil((1000 * operationsPerTimeout) / electionMs),
     clientsPerNode: 4,
@@ -27,7 +31,9 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     `disk:fault=rollback:at=${at * electionMs}ms:for=${duration * electionMs}ms`;
 
   return [
-    // The monitors see a mistake before clients do, so the cheaper dense runs find it sooner.
+    // This gives a low weight to a general scenario, which steers the cluster into difficult
+    // elections and log conflicts. The built-in node's monitors check every protocol step, so
+    // cheaper runs with many short faults find its bugs sooner.
     { name: 'hard-cases', weight: 2 },
     // Without snapshots, logs are repaired entry by entry.
     {
@@ -55,8 +61,8 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
       },
       ...steadyLoad(30),
     },
-    // New leaders send snapshots to a slow node. Its backlog outlasts their transfer, and the
-    // timeouts outlast the backlog.
+    // New leaders send snapshots to a node that applies slowly. The node still has messages to
+    // apply when a snapshot has arrived, and the timeouts are long enough to wait for them.
     {
       name: 'slow-restores',
       weight: mayStream ? 4 : 0,
@@ -71,7 +77,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
       },
       ...steadyLoad(45),
     },
-    // One node falls seconds behind, and its callers are patient.
+    // One node's state machine falls seconds behind, and requests have time to wait for it.
     {
       name: 'long-backlog',
       weight: hasStateMachine ? 2 : 0,
@@ -99,8 +105,9 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
       rate: 50,
       timeLimitMs: 6000,
     },
-    // A disk stops responding, without an error, while the others go on committing. With lowered
-    // limits, backpressure would stop all writes for the 5 s until a leader's disk counts as hung.
+    // A disk stops responding, without an error, while the other nodes go on committing. The limits
+    // keep their defaults: with lower ones, backpressure would stop all writes for the 5 s until a
+    // leader's disk counts as hung.
     {
       name: 'hung-disk',
       weight: 3,
@@ -109,7 +116,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
       rate: 10,
       timeLimitMs: 16_000,
     },
-    // A snapshot takes longer to send than the leader takes to make the next ones.
+    // A snapshot transfer takes so long that the leader takes further snapshots meanwhile.
     {
       name: 'slow-catch-up',
       weight: 4,
@@ -126,7 +133,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     },
     // A follower restarts on an earlier copy of its disk, which ordinary Raft does not survive.
     { name: 'old-directory', weight: 2, faults: [[rollback(5, 12), rollback(7, 8), rollback(10, 4)]] },
-    // No other workload reaches the limit on client sessions.
+    // Clients retry messages in sessions. Only this workload reaches the limit on sessions.
     {
       name: 'retried-messages',
       weight: 10,

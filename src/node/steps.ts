@@ -30,7 +30,7 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
   };
 }
 
-/** Returns the trigger that a change of state amounts to, if any. */
+/** Classifies a protocol step as an event that can trigger a fault, or returns null. */
 function stepBetween(before: State, after: State): DenseStepKind | null {
   if (after.snapshot !== before.snapshot) {
     const isFromLeader = after.logStart.index > before.commitIndex;

@@ -1,3 +1,6 @@
+// Tells the harness how to test the built-in node: its default timeouts, its planted bugs, and how
+// to randomize its options in a swarm and simplify them when a failure is shrunk.
+
 import type { SystemOptions, SystemTuning } from '../system/tuning.ts';
 import { raftOptions, raftSettings, validateRaftOptions } from './options.ts';
 import { plantedBugs } from './program/bugs.ts';

@@ -1,5 +1,6 @@
 // Checks what the Raft library hands to the application: payloads, results, backups and the log ID.
-// leadership-monitor.ts checks what it says about leaders.
+// leadership-monitor.ts checks the library's notifications about leaders. A message's *position* is
+// its number in the order of delivery.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
@@ -46,7 +47,9 @@ export class ApplicationMonitor {
         report('application', 'restores a snapshot while it is reading one from its state machine');
       }
     };
-    /** The positions of each session's messages, in the order of the calls. Zero is unknown. */
+    /**
+     * The positions of each session's messages, in call order. A position is 0 until it is known.
+     */
     const sessions = new Map<number, number[]>();
 
     return {
@@ -125,7 +128,7 @@ export class ApplicationMonitor {
     };
   }
 
-  /** Whether a session still remembers the message. If so, no node may have forgotten it. */
+  /** Whether the message is still in the session table, so that every node must know its result. */
   #isInSession(position: number): boolean {
     return this.#committed.sessions.some(({ delivered }) => delivered.some((message) => message.position === position));
   }

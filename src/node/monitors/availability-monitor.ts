@@ -3,7 +3,7 @@
 // 1. `onFaultsChanged` tracks which nodes and links are healthy.
 // 2. `#onStep` follows the leader, and `#updateServing` derives which members must be able to
 //    serve.
-// 3. The `#check` methods report elections, errors and delays that have no excuse.
+// 3. The `#check` methods report elections, errors and delays that no fault explains.
 //
 // A *call* is a request to a node's client API. An *admin call* is a leadership transfer or a
 // membership change. A time of -Infinity means "never so far", and Infinity means "not yet".
@@ -49,10 +49,10 @@ const startupMs = 1000;
 const checkIntervalMs = 20;
 /** A message above this size may need several round trips, and delay those behind it. */
 const largeMessageBytes = 32 * 1024;
-/** Stands for the leader while there is none. No node has this name. */
+/** The placeholder for the leader's name while there is no leader. No node has this name. */
 const noLeader: NodeId = '';
 
-/** When a node last had each of the events that may excuse a lost message or a failed call. */
+/** When a node last had each kind of event that may explain a lost message or a failed call. */
 interface LastEvents {
   membershipChangeMs: number;
   snapshotInstallMs: number;
@@ -86,9 +86,9 @@ export class AvailabilityMonitor {
    * fault.
    */
   readonly #healthyFromMs = new Map<string, number>();
-  /** The time until which a late start or a slow application excuses a node. */
+  /** The time until which each node counts as unhealthy due to a late start or slow application. */
   readonly #busyUntilMs = new Map<NodeId, number>();
-  /** These nodes are starting or restoring, which excuses them until it ends. */
+  /** The nodes that are starting or restoring a snapshot. They count as unhealthy meanwhile. */
   readonly #preparing = new Set<NodeId>();
   readonly #delays: Pick<NodeSettings, 'applyDelayMs' | 'streamDelayMs'>;
   /** When any node last changed its leader or members, or installed a snapshot. */
@@ -134,8 +134,9 @@ export class AvailabilityMonitor {
    * For each direction of each link, one sampled in-flight message, which is checked for arrival.
    */
   readonly #inTransit = new Map<string, { readonly id: string; readonly kind: string; readonly sentMs: number }>();
-  /** When each message for a node with a fault was sent, by its ID, and when each node started. */
+  /** The send time of each message to a node that has a fault, by message ID. */
   readonly #sentToFaulty = new Map<string, number>();
+  /** When each node last started. */
   readonly #startedMs = new Map<NodeId, number>();
 
   readonly #lastEvents = new Map<NodeId, LastEvents>();
@@ -208,7 +209,8 @@ export class AvailabilityMonitor {
     return {
       ...protocol,
       onConfigured: () => {
-        // Peers back off from a node that has been running with settings which they refuse.
+        // A late start means that the node first ran with settings that its peers refuse (see
+        // uneven-settings.ts). The peers have backed off, so give them time to reconnect.
         const delayMs = this.#nowMs() - startMs;
         const isLate = delayMs > this.#maxElectionTimeoutMs;
         this.#preparing.delete(node);
@@ -252,7 +254,7 @@ export class AvailabilityMonitor {
     };
   }
 
-  /** A slow application counts as a fault only while it works. */
+  /** Treats a node as unhealthy while its slow application is busy: for `forMs`, plus a margin. */
   #excuse(node: NodeId, forMs: number): void {
     const untilMs = this.#nowMs() + forMs + this.#maxCallLatencyMs;
     this.#busyUntilMs.set(node, Math.max(untilMs, this.#busyUntilMs.get(node) ?? 0));
@@ -288,7 +290,7 @@ export class AvailabilityMonitor {
       this.#lastChangeMs = nowMs;
     }
     if ((hasInstalledSnapshot || after.applyLag?.isFull) && this.#delays.streamDelayMs > 0) {
-      // A restore or a full log may have to wait for the node's own snapshot.
+      // A restore, or a node whose log is full, may have to wait for the node's own slow snapshot.
       this.#excuse(node, 2 * this.#delays.streamDelayMs);
     }
     if (before.applyLag !== null) {
@@ -331,7 +333,10 @@ export class AvailabilityMonitor {
     }
   }
 
-  /** Only checks within a term. A new term's cause is checked on the node that started it. */
+  /**
+   * Reports a leader that steps down within its term although the cluster is stable. If a higher
+   * term deposed it, the node that started that term is checked instead.
+   */
   #checkStepDown(node: NodeId, before: State, after: State): void {
     const wasLeader = this.#leader?.node === node && before.role.name === 'leader' && before.term === this.#leader.term;
     if (wasLeader && after.role.name !== 'leader' && after.term === before.term && this.#isServing(node)) {
@@ -340,7 +345,10 @@ export class AvailabilityMonitor {
     }
   }
 
-  /** Notes what excuses delays: a new term or leader, a risky transfer, or an overloaded leader. */
+  /**
+   * Records the events that justify delays: a new term or leader, a leadership transfer that may
+   * fail, or an overloaded leader.
+   */
   #trackLeader(node: NodeId, before: State, after: State): void {
     const { role, term } = after;
     if (role.name === 'leader' && term >= (this.#leader?.term ?? 0)) {
@@ -373,7 +381,10 @@ export class AvailabilityMonitor {
     this.#onViolation({ rule: 'election-timer', nodes: [node], sentence, term });
   }
 
-  /** A queue for a peer that is down shows when the peer's next process gets its old messages. */
+  /**
+   * Checks that a node does not queue messages for a peer that is down. Such a queue becomes
+   * visible when the restarted peer receives a message that was sent long before it started.
+   */
   #checkRetention(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, id: string): void {
     if (event === 'send') {
       if (this.#healthyFromMs.get(to) === Number.POSITIVE_INFINITY) {
@@ -421,7 +432,7 @@ export class AvailabilityMonitor {
       this.#onViolation({ rule: 'stalled', nodes: [from, to], sentence });
     }
 
-    // Only an urgent message can be the next sample, because others may wait for bandwidth.
+    // Sample only messages that bypass the send queue, because others may wait for bandwidth.
     if (isUrgent(message)) {
       this.#inTransit.set(key, { id, kind: message.kind, sentMs: nowMs });
     } else {
@@ -490,7 +501,7 @@ export class AvailabilityMonitor {
     return this.#admin.overlappedMs >= startMs;
   }
 
-  /** Checks that a read or write neither failed nor was slow without an excuse. */
+  /** Checks that a read or write failed or was slow only if there is a legitimate reason. */
   #checkCall(call: FinishedCall): void {
     const { snapshotInstallMs, failedCallMs } = this.#lastEventsOf(call.node);
     // Skip the check if an earlier request in the node's session failed, which may fail this one
@@ -766,7 +777,10 @@ function isWindowFull(state: State, { progress }: Leader, serving: ReadonlyMap<N
   });
 }
 
-/** Counts the waiting entries again, so that a library which overcounts cannot excuse itself. */
+/**
+ * Whether the leader's unwritten or uncommitted entries really exceed its limit. The bytes are
+ * counted independently of the library, so that a bug in its count cannot hide a delay.
+ */
 function isBacklogReal({ log, commitIndex, durableIndex, config }: State): boolean {
   const overheadBytes = 64;
   const entries = log.slice(Math.max(log.first, Math.min(commitIndex, durableIndex) + 1), log.last);

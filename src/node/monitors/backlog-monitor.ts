@@ -2,7 +2,10 @@ import type { State } from '../../raft/protocol/state.ts';
 
 interface PendingRead {
   readonly startMs: number;
-  /** The read needs no message after this position. Null while it may be unconfirmed. */
+  /**
+   * The last message position that the read may have to wait for. Null until the leader must have
+   * confirmed the read.
+   */
   position: number | null;
   /** When the state machine reached that position, or null if it has not. */
   appliedMs: number | null;
@@ -10,7 +13,7 @@ interface PendingRead {
 
 export interface BacklogContext {
   readonly nowMs: () => number;
-  /** The time within which a leader that keeps its followers confirms a read. */
+  /** The time within which a leader that is in contact with a quorum confirms a read. */
   readonly confirmMs: number;
   readonly leaderState: () => State | undefined;
   /** Whether nothing but a slow application has disturbed the cluster since this time. */
@@ -18,8 +21,9 @@ export interface BacklogContext {
 }
 
 /**
- * Checks that one incarnation's reads wait only for the messages that were committed when they were
- * confirmed. A slow state machine excuses that much, and no more.
+ * Checks that reads on a node with a slow state machine do not starve. A read may wait for its
+ * *backlog*: the messages that were committed when the leader confirmed the read. It must not wait
+ * for later messages. Each start of a node gets a new monitor.
  */
 export class BacklogMonitor {
   readonly #context: BacklogContext;
@@ -31,7 +35,7 @@ export class BacklogMonitor {
     this.#report = report;
   }
 
-  /** Returns a callback for the end of the read. */
+  /** Records the start of a read. Returns the function to call when the read ends. */
   onRead(): () => void {
     const read = { startMs: this.#context.nowMs(), position: null, appliedMs: null };
     this.#reads.add(read);

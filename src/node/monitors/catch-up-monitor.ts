@@ -4,15 +4,19 @@ import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import { followersOf } from './followers.ts';
 
 /**
- * Checks that a follower that keeps responding gets one snapshot from a leader, and then the log.
- * Together with the rule `stalled`, this bounds the time to catch up under steady writes.
+ * Checks that a leader sends a responsive follower at most one snapshot, and then continues with
+ * log entries. The availability monitor checks that the follower makes progress. Together, the two
+ * checks bound the time to catch up under steady writes.
  */
 export class CatchUpMonitor {
   readonly #report: (problem: string) => void;
   /** The index of the snapshot that each follower is receiving, or has received. */
   readonly #snapshots = new Map<NodeId, number>();
   #commitIndex = 0;
-  /** Snapshots up to this index may be in vain, because the leader has given notice of that. */
+  /**
+   * A snapshot up to this index may be followed by a second one, because the leader has reported
+   * `catch-up-abandoned`: it no longer keeps the log entries after that snapshot.
+   */
   #abandonedIndex = 0;
 
   constructor(report: (problem: string) => void) {
@@ -55,7 +59,8 @@ export class CatchUpMonitor {
         `sends ${id} the snapshot at entry ${index}, although ${id} has kept responding since the one at ${earlier}`,
       );
     }
-    // The first chunk does not count. It may have been sent before the follower came back.
+    // Track a transfer only once its second chunk is acknowledged. The first chunk may have been
+    // sent while the follower was still down.
     if (before.mode.name === 'snapshot' && before.mode.offset > 0 && mode.offset > before.mode.offset) {
       this.#snapshots.set(id, index);
     }

@@ -5,23 +5,30 @@ import type { Raft } from '../../raft/raft.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import { followersOf } from './followers.ts';
 
-/** The guide lets a disk call take this long before the disk counts as hung. */
+/** A disk call counts as hung after this long, as documented in docs/raft/library.md. */
 const hungDiskMs = 5000;
 
 /**
- * Checks one incarnation's leadership transfers and its graceful stop. It relies on the leader's
- * view of its followers, which `StatusMonitor` checks.
+ * Checks a node's leadership transfers (*handovers*) and its graceful stop. A *successor* is a
+ * responsive voter that could take over. The checks rely on the leader's view of its followers,
+ * which `StatusMonitor` verifies. Each start of a node gets a new monitor.
  */
 export class HandoverMonitor {
   readonly #report: (problem: string) => void;
   #state: State | null = null;
   #phase: 'running' | 'stopping' | 'stopped' = 'running';
-  /** Whether the stopping node has had a successor all along, and has not tried to hand over. */
+  /**
+   * Whether the stopping leader still has to request a transfer. It must do so only if
+   * `canHandOverAtOnce` has been true ever since `stop` was called.
+   */
   #owesHandover = false;
   #raft: Pick<Raft, 'status' | 'metrics'> | null = null;
   /** The followers that have been without a connection at some time during the stop. */
   readonly #disconnected = new Set<NodeId>();
-  /** The quorum checks for which the leader's disk has stored nothing, while others could lead. */
+  /**
+   * The number of consecutive quorum checks (one per election timeout) at which the leader's disk
+   * had stored nothing new and a successor was available.
+   */
   #hungChecks = 0;
 
   constructor(report: (problem: string) => void) {
@@ -62,7 +69,8 @@ export class HandoverMonitor {
     this.#trackConnections();
     this.#owesHandover = canHandOverAtOnce(after);
     for (const { request } of events.flatMap((event) => (event.type === 'request' ? event.requests : []))) {
-      // An operator's transfer lacks this flag. With it, `stalled` requires the transfer to go on.
+      // Only the transfer of a graceful stop sets `acceptsLag`. Seeing the request is enough here,
+      // because the rule `stalled` checks that the transfer proceeds.
       if (request.type === 'transfer-leadership' && request.acceptsLag) {
         this.#owesHandover = false;
         this.#checkSuccessor(request.to, before);
@@ -70,7 +78,10 @@ export class HandoverMonitor {
     }
   }
 
-  /** Counts quorum checks instead of time, so that a pause of the process counts only once. */
+  /**
+   * Reports a leader that keeps leading although its disk hangs. The duration is measured in quorum
+   * checks instead of time, so that a long pause of the process counts only once.
+   */
   #checkHungDisk({ before, after, events }: ObservedStep): void {
     const isBypassed = after.durableWrite === before.durableWrite && after.durableIndex < after.commitIndex;
     if (after.role.name !== 'leader' || !isBypassed) {
@@ -85,7 +96,7 @@ export class HandoverMonitor {
   }
 
   #trackConnections(): void {
-    // A node that has failed has no status.
+    // `status` throws on a node that has failed, so check first that the node is up.
     const followers = this.#raft?.metrics().up ? this.#raft.status().followers : null;
     for (const { id, isConnected } of followers ?? []) {
       if (!isConnected) {
@@ -106,7 +117,10 @@ export class HandoverMonitor {
     }
   }
 
-  /** Only a step with one event shows what the leader knew when it decided. */
+  /**
+   * Checks that a leader does not send `timeout-now` to a follower whose application lags. Steps
+   * with several events are skipped, because a later event may have changed the known lag.
+   */
   #checkTimeoutNow({ after, events, effects }: ObservedStep): void {
     const transfer = after.role.name === 'leader' && events.length === 1 ? after.role.transfer : null;
     if (
@@ -122,7 +136,10 @@ export class HandoverMonitor {
   }
 }
 
-/** A busy leader delays requests, so the state in which it chose its successor would be unknown. */
+/**
+ * Whether the leader has a successor and would handle a transfer request immediately. A busy leader
+ * batches requests, so the monitor could not tell from which state it chose the successor.
+ */
 function canHandOverAtOnce(state: State): boolean {
   return state.log.last - state.commitIndex < busyEntries && successorsOf(state).length > 0;
 }

@@ -6,8 +6,9 @@ import { encodeFrame, FrameReader, headerBytes } from '../../raft/transport/fram
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 
 /**
- * Checks that one incarnation of a node sends no request that has already failed or timed out. It
- * watches the sockets, because a message can wait in the transport long after its step.
+ * Checks that a node never forwards a request that has already failed or timed out. It watches the
+ * socket writes, because a message can wait in the send queue long after the protocol has emitted
+ * it. Each start of a node gets a new monitor.
  */
 export class LateRequestMonitor {
   readonly #node: NodeId;
@@ -49,10 +50,13 @@ export class LateRequestMonitor {
 }
 
 const forwardFrame = encodeFrame({ kind: 'message', number: 0, message: { kind: 'forward', term: 0, requests: [] } });
-/** The kind of a message follows the kind of its frame and its number. */
+/** The offset of a message's kind: after the header, the frame's kind and the message number. */
 const messageKindOffset = headerBytes + 1 + u53.minBytes;
 
-/** Recognizes a whole `forward` message. Decoding every frame would slow simulations down. */
+/**
+ * Whether `bytes` is a complete frame with a `forward` message. This looks at only a few bytes,
+ * because decoding every frame would slow simulations down.
+ */
 function isForwardFrame(bytes: Uint8Array): boolean {
   return (
     bytes[messageKindOffset] === forwardFrame[messageKindOffset] &&

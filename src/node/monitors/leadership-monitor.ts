@@ -1,5 +1,9 @@
-// Checks `onLeaderChange` and `whileLeading` against the steps of one node, from its start to its
-// end. The library calls the application between steps, so a step is judged at the next one.
+// Checks that the library's `onLeaderChange` and `whileLeading` agree with a node's protocol state.
+// A *job* is one call of the function passed to `whileLeading`, and its term is its fencing token.
+// Each start of a node gets a new monitor.
+//
+// The library notifies the application only after a protocol step has finished. So the monitor
+// checks the notifications for a step when the next step runs, using that step's `before` state.
 
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { LeaderChange } from '../../raft/config.ts';
@@ -20,9 +24,15 @@ export class LeadershipMonitor implements LeadershipObserver {
   #announced: LeaderChange = { term: 0, leader: null };
   #job: Job | null = null;
   #lastToken = 0;
-  /** The position that this node had committed when it last was not the leader. */
+  /**
+   * The number of committed messages that this node knew of just before it became leader. The
+   * application must have applied them before a job starts.
+   */
   #inheritedPosition = 0;
-  /** A job begins with a read, so one that is pending or has failed excuses a delay. */
+  /**
+   * The number of reads that are pending or have failed. The library starts a job only after a
+   * successful read, so a missing job is reported only while this number is 0.
+   */
   #unsuccessfulReads = 0;
 
   constructor(node: NodeId, onViolation: (violation: RuleViolation) => void) {

@@ -1,11 +1,12 @@
-// Checks what the library promises about membership changes:
+// Checks the library's guarantees about membership changes. A *call* is a request from the
+// application, such as `addMember` or `changeMembership`.
 //
-// - A call resolves only if the cluster has had what it asked for, at some time during the call.
-// - A leader begins only changes that a caller wants, given the members at that time. A call that
-//   has ended wants nothing more once it has definitely failed, or a later call has succeeded.
-// - A leader hands the decisions only to voters of which a majority stores new entries. The
-//   built-in node never forces a change.
-// - A leader promotes no learner that is still restoring the snapshot with which it caught up.
+// - A call succeeds only if the cluster had the requested members at some time during the call.
+// - A leader begins only changes that some call has requested, and does not undo other changes. A
+//   finished call no longer counts once it has definitely failed, or a later call has succeeded.
+// - A leader enters joint consensus only after a majority of the future voters has stored a new
+//   entry. The option `force` would skip this, but the built-in node never uses it.
+// - A leader does not promote a learner that is still restoring a snapshot.
 // - Nodes that have committed the same entries have the same members.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
@@ -28,12 +29,18 @@ export class MembershipMonitor {
   readonly #onViolation: (violation: RuleViolation) => void;
   /** The calls that may still take effect. */
   readonly #calls = new Set<TrackedCall>();
-  /** For each leader, its last index before its latest change, and who has stored more since. */
+  /**
+   * For each leader, its last log index when its latest membership change began, and the nodes that
+   * have acknowledged a later entry since then.
+   */
   readonly #rollCalls = new Map<NodeId, { readonly lastIndex: number; readonly responders: Set<NodeId> }>();
   /** The highest commit index of any node, and the members at that index. */
   #commitIndex = -1;
   #members: Configuration = [];
-  /** False if the protocol runs without the library, whose promises these are. */
+  /**
+   * Whether any call has been seen. Tests of the bare protocol make no calls, so the checks of a
+   * leader's changes are skipped for them.
+   */
   #hasCallers = false;
   /** For each node, the index of a leader's snapshot that it has stored, but not yet restored. */
   readonly #unrestored = new Map<NodeId, number>();
@@ -69,7 +76,7 @@ export class MembershipMonitor {
     };
   }
 
-  /** Called with true when a streamed restore begins, and with false at its end or a restart. */
+  /** Called with true when a snapshot restore begins, and false when it ends or the node starts. */
   onRestoring(node: NodeId, hasBegun: boolean): void {
     if (hasBegun) {
       this.#restoring.add(node);
@@ -127,7 +134,8 @@ export class MembershipMonitor {
   }
 
   #checkWanted(node: NodeId, { commitIndex, configurations }: State, target: Configuration): void {
-    // A leader that is behind another has been deposed, so its change will come to nothing.
+    // Skip a leader whose commit index is behind another node's. It has been deposed, so its change
+    // cannot take effect.
     const current = configurations[0]!.configuration;
     if (commitIndex === this.#commitIndex && ![...this.#calls].some((call) => wants(call, current, target))) {
       this.#report(
@@ -177,7 +185,7 @@ function fulfills(members: Configuration, { target, member }: MembershipCall): b
   return member === null ? differing.length === 0 : !differing.includes(member);
 }
 
-/** Whether a change from `current` to `target` fulfills a call, and undoes nobody else's. */
+/** Whether going from `current` to `target` fulfills a call, and changes no other members. */
 function wants(call: MembershipCall, current: Configuration, target: Configuration): boolean {
   const changed = differingMembers(current, target);
   const intended = differingMembers(call.seen, call.target);

@@ -1,4 +1,4 @@
-// Connects one incarnation of a node to the monitors of what operators rely on:
+// Attaches four monitors to a starting node. They check guarantees that matter to operators:
 //
 //   ResourceMonitor   whether memory and disk stay within their bounds
 //   CatchUpMonitor    whether a follower needs only one snapshot

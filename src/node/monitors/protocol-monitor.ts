@@ -1,13 +1,15 @@
 // Applies Raft's rules (src/raft-rules) to the built-in nodes of a simulation, where the state of
-// every node is known at every moment. The rules that compare nodes are applied here. Each step
-// also goes to these:
+// every node is known at every moment. The rules that compare nodes are applied here. Each step is
+// also passed to these monitors:
 //
-//   StepMonitor       whether one node handles an event correctly
-//   LivenessMonitor   whether one node makes the progress that it could
-//   CallerMonitor     whether callers are told the truth
-//   MembershipMonitor, LateRequestMonitor   whether only that happens which callers still want
-//   LeadershipMonitor and ApplicationMonitor   whether the application is, too
-//   StateCoverage     which rare states the run has reached
+//   StepMonitor          whether one node handles an event correctly
+//   LivenessMonitor      whether one node makes the progress that it could
+//   CallerMonitor        whether the results of broadcasts and reads are correct
+//   MembershipMonitor    whether membership changes are safe, and match what callers requested
+//   LateRequestMonitor   whether a request is still sent after it has failed
+//   LeadershipMonitor    whether the application is told about leader changes correctly
+//   ApplicationMonitor   whether the application gets correct payloads, results and backups
+//   StateCoverage        which rare states the run has reached
 //
 // `ProtocolHistory` remembers the facts on which all nodes must agree, such as the leader of each
 // term. Its `record` methods report a contradiction, and its `check` reports a rule's violation.
@@ -74,12 +76,18 @@ export class ProtocolMonitor {
    * before the restart.
    */
   readonly #starting = new Set<NodeId>();
-  /** For each node that still lacks entries which a rollback took, the index of the last. */
+  /**
+   * For each node whose disk was rolled back and that has not caught up yet, its last log index
+   * before the rollback.
+   */
   readonly #lostUpTo = new Map<NodeId, number>();
   readonly #clocks = new Map<NodeId, () => number>();
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
-  /** Each node's last durable write. A busy node acknowledges it before its state shows it. */
+  /**
+   * The number of each node's last durable write. It is tracked separately, because a busy node
+   * sends the messages that waited for a write before its protocol state records that write.
+   */
   readonly #durableWrites = new Map<NodeId, number>();
 
   /**
@@ -118,7 +126,7 @@ export class ProtocolMonitor {
     this.#lostUpTo.set(node, this.#states.get(node)?.log.last ?? 0);
   }
 
-  /** Returns null while the node is starting. */
+  /** Returns a node's latest role, term and indexes, or null while the node is starting. */
   statusOf(node: NodeId): NodeStatus | null {
     const state = this.#states.get(node);
     if (state === undefined || this.#starting.has(node)) {
@@ -632,7 +640,10 @@ function finalConfiguration(members: Configuration): Configuration {
   });
 }
 
-/** Tracks, by term, the highest index that a leader has sent or has compared with a node's log. */
+/**
+ * Records, for each term, the highest index that a leader's messages to this node have covered.
+ * Unless an entry is committed, the node must not acknowledge it beyond that index.
+ */
 function recordOffers(offered: Map<number, number>, events: readonly Event[]): void {
   for (const event of events) {
     const message = event.type === 'receive' ? event.message : null;

@@ -200,7 +200,10 @@ export class StateCoverage {
     }
   }
 
-  /** Detects reads of the log, and rejections of an earlier term's request (`prevLogIndex` 0). */
+  /**
+   * Detects two rare states on a leader: it reads entries from disk, or a follower rejects a
+   * request from an earlier term. Such a rejection has a `prevLogIndex` of 0.
+   */
   onReceive({ role, term }: State, events: readonly Event[]): void {
     if (role.name !== 'leader') {
       return;

@@ -10,15 +10,19 @@ import type { RaftSettings } from '../options.ts';
 import { simulatedDirectory } from '../simulated-log.ts';
 import { followersOf } from './followers.ts';
 
-/** The segments below `segment` have no entries after `index`. */
+/**
+ * Records that the log files (segments) numbered below `segment` have no entries after `index`.
+ * They must be deleted once no node needs the entries up to `index`.
+ */
 interface SegmentMark {
   readonly segment: number;
   readonly index: number;
 }
 
 /**
- * Checks the bounds on one incarnation's memory and disk. They are counted in entries, bytes and
- * files, and not in time, so that they hold during any fault.
+ * Checks that a node's memory and disk usage stay within their limits. The limits are in entries,
+ * bytes and files, and not in time, so they hold during any fault. Each start of a node gets a new
+ * monitor.
  */
 export class ResourceMonitor {
   readonly #report: (problem: string) => void;
@@ -26,23 +30,29 @@ export class ResourceMonitor {
   readonly #limits: NodeLimits;
   #snapshotEvery = Number.POSITIVE_INFINITY;
   #snapshotBytes = Number.POSITIVE_INFINITY;
-  /** The payloads of the committed entries that no snapshot covers, delivered or not. */
+  /** The total payload size of the committed entries that no snapshot covers yet. */
   #uncoveredBytes = 0;
-  /** So many unapplied messages exceed the limit even if they are empty. */
+  /** More unapplied messages than this exceed `maxUnappliedBytes`, even if they are all empty. */
   readonly #maxUnapplied: number;
-  /** Null until the state machine applies a message. It may skip those that it has stored. */
+  /**
+   * The position of the last applied message. It is null until the state machine applies one,
+   * because a state machine with its own storage skips the messages that it already has.
+   */
   #appliedPosition: number | null = null;
   #restoredPosition = 0;
-  /** The entries that the node has taken in this term since it has had too many to apply. */
+  /** The number of entries that the node has appended in this term while over `#maxUnapplied`. */
   #excessEntries = 0;
   #isSavingSnapshot = false;
-  /** The committed position at which a snapshot became due, if none has begun since. */
+  /** The message position at which a snapshot became due. Null if none is due, or it has begun. */
   #duePosition: number | null = null;
   #highestIndex = 0;
   #isBackingUp = false;
   /** The lowest match index of any follower since the last snapshot. */
   #lowestMatch = Number.POSITIVE_INFINITY;
-  /** Marks that wait for all followers to pass them, and only for a snapshot. */
+  /**
+   * The segments of `#mark` must be gone once a snapshot and all followers have passed its index.
+   * The segments of `#coveredMark` must fit the size limit once a snapshot has passed its index.
+   */
   #mark: SegmentMark | null = null;
   #coveredMark: SegmentMark | null = null;
 
@@ -94,11 +104,11 @@ export class ResourceMonitor {
       }
     }
 
-    // A backup keeps the files that it copies, like a follower that has nothing yet.
+    // A backup in progress may keep old files, so treat it as a follower that needs everything.
     if (this.#isBackingUp) {
       this.#lowestMatch = 0;
     }
-    // A match index can also fall, if its follower has gone back in time.
+    // Take the minimum over all steps, because a match index falls if a disk is rolled back.
     for (const { progress } of followersOf(after)) {
       this.#lowestMatch = Math.min(this.#lowestMatch, progress.match);
     }
@@ -131,7 +141,8 @@ export class ResourceMonitor {
       this.#report(`accepts a message as leader, although it has ${unapplied} to apply, which is over its limit`);
     }
 
-    // One window may be on its way, and acknowledgements from before may release more.
+    // A follower may exceed its limit by a few full pipelines of entries: some are already in
+    // flight, and its earlier acknowledgements let the leader send more.
     const { maxEntriesPerMessage, maxInflightMessages } = after.config;
     this.#excessEntries += after.log.last - before.log.last;
     if (this.#excessEntries > 3 * maxEntriesPerMessage * (maxInflightMessages + 2)) {
@@ -139,7 +150,10 @@ export class ResourceMonitor {
     }
   }
 
-  /** Entries stay in memory until they are committed and on this node's own disk. */
+  /**
+   * Checks that a leader accepts no message while too many bytes are waiting in memory: either for
+   * a snapshot, or for a majority and the leader's own disk.
+   */
   #checkUnwritten({ before, after }: ObservedStep): void {
     const { log, role, commitIndex, durableIndex, config } = after;
     const hasAccepted =
@@ -172,13 +186,13 @@ export class ResourceMonitor {
     }
   }
 
-  /** Checks that the files are gone which neither this node nor a follower needs. */
+  /** Checks that the node has deleted the files that neither it nor a follower needs. */
   #checkDisk(snapshotIndex: number): void {
     const names = this.#disk.names(simulatedDirectory);
     const neededIndex = Math.min(snapshotIndex, this.#lowestMatch);
     this.#lowestMatch = Number.POSITIVE_INFINITY;
 
-    // Two are kept, and one from the leader may just have got its name.
+    // Allow three snapshots: the node keeps two, and may just have received one from the leader.
     const oldSnapshot = snapshotIndices(names)
       .slice(3)
       .find((index) => index < neededIndex);
@@ -213,12 +227,12 @@ export class ResourceMonitor {
   }
 
   #newMark(segments: readonly number[]): SegmentMark {
-    // The last segment may still be empty.
+    // Use the second-to-last segment, because the last one may be empty, created ahead of time.
     return { segment: segments.at(-2) ?? 0, index: this.#highestIndex };
   }
 }
 
-/** Sums the payloads in memory of the entries after `afterIndex`, up to `lastIndex`. */
+/** Sums the payload sizes of the in-memory entries after `afterIndex`, up to `lastIndex`. */
 function bytesBetween({ log }: State, afterIndex: number, lastIndex: number): number {
   let bytes = 0;
   for (let index = Math.max(afterIndex + 1, log.first); index <= lastIndex; index++) {

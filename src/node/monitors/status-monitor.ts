@@ -6,20 +6,20 @@ import type { FollowerStatus } from '../../raft/status.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import { followersOf } from './followers.ts';
 
-/** A false report stays false for a while, so most steps can skip the comparison. */
+/** The interval between comparisons, in protocol steps. A wrong value tends to persist. */
 const stepsPerCheck = 32;
 
 /**
- * Compares what one incarnation tells its operator with its protocol state, which the other
- * monitors compare with the cluster. It follows an application's lag all the way: from the state
- * machine into the acknowledgements, and from those into the leader's `status`.
+ * Checks that a node's `status()` and `metrics()` match its protocol state. It also checks the
+ * number of unapplied messages end to end: a follower's acknowledgements must not understate it,
+ * and the leader's `status()` must repeat it. Each start of a node gets a new monitor.
  */
 export class StatusMonitor {
   readonly #report: (problem: string) => void;
   #raft: Pick<Raft, 'status' | 'metrics'> | null = null;
   #steps = 0;
   #elections = 0;
-  /** The last term whose leader this node has known, and the number of such terms. */
+  /** The last term in which this node knew of a leader, and the number of such terms so far. */
   readonly #led = { term: 0, count: 0 };
   /** The unapplied messages in each follower's last acknowledgement to this leader. */
   readonly #unapplied = new Map<NodeId, number>();
@@ -38,7 +38,10 @@ export class StatusMonitor {
     }
   }
 
-  /** At least `unapplied` messages were waiting for the state machine when the step began. */
+  /**
+   * Checks a protocol step. `unapplied` is a lower bound on the number of messages that were
+   * waiting for the state machine when the step began.
+   */
   stepped(step: ObservedStep, unapplied: number): void {
     const { before, after } = step;
     if (unapplied > 0) {

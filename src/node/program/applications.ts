@@ -55,7 +55,7 @@ async function memoryApplication({ machine, ports, settings }: ApplicationContex
   const plain: StateMachine<ChangeResult> = {
     apply: (message) => {
       const result = machine.apply(message);
-      // The payload belongs to the application, so this must not reach the log or other nodes.
+      // Overwrite the payload, to test that the library has passed a copy and not the log's bytes.
       message.payload.fill(0);
       return result;
     },
@@ -191,7 +191,8 @@ function createStreamedMachine(
     },
 
     restoreFrom: async (chunks, position) => {
-      // The state is restored in place, as it must be if two copies do not fit in memory.
+      // Clear the state first, like an application that has no memory for two copies. A read that
+      // is wrongly served during the restore then returns a wrong value.
       state.clearValues();
       const reader = new ByteReader(await readPages(chunks, pause));
       const key = reader.u8();
@@ -213,7 +214,10 @@ async function readPages(chunks: AsyncIterable<Uint8Array>, pause: () => Promise
   return concatBytes(received);
 }
 
-/** The stream awaits `load` before its last part, so it can stall or fail halfway. */
+/**
+ * Streams `parts` in chunks of `pageBytes`. It awaits `load` before the last part, so that the
+ * stream can stall or fail halfway.
+ */
 async function* pagesOf(
   parts: readonly Uint8Array[],
   pageBytes: number,

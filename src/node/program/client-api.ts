@@ -107,7 +107,7 @@ const broadcast: Route = async ({ messages }, { body }) => {
   }
   const stamp = { session, sequence: number, acknowledged: acknowledged ?? number - 1 };
   const position = await messages.broadcast(payload, stamp);
-  // A careless caller reuses its arguments for the next message.
+  // Modify the arguments after the call, to test that the library has copied them.
   stamp.sequence++;
   payload.fill(0);
   return okResponse({ message, position });

@@ -1,3 +1,5 @@
+// The commands that the built-in node replicates through the Raft log, and their encoding.
+
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Scalar } from '../../base/value-checks.ts';

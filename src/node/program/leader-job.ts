@@ -10,8 +10,9 @@ import { directAccess, type StateAccess } from './state-access.ts';
 type Sender = Pick<Leadership<ChangeResult>, 'apply' | 'broadcast'>;
 
 /**
- * Sends the clients' messages as those of a leader-only job. The job is careless: it is slow to
- * end, and its `Leadership` stays in use until a message is rejected with `deposed`.
+ * Tests `Raft.whileLeading` by sending the clients' messages through the `Leadership` object that
+ * it provides. The leader-only job is deliberately careless: it is slow to finish, and an old
+ * `Leadership` stays in use until the library rejects a message with `deposed`.
  */
 export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationContext): StateAccess {
   const { clock, observer } = context.ports;
@@ -72,7 +73,7 @@ async function runJobs(
     await clock.promise((resolve) => signal.addEventListener('abort', resolve));
     await sleep(clock, settings.timing.heartbeatIntervalMs);
     observer?.leadership.onJobEnd();
-    // A job that has lost its leadership may fail, and must still be started again.
+    // Throw after losing leadership, to test that the library still starts the job next time.
     signal.throwIfAborted();
   });
   observer?.leadership.onInterest(false);

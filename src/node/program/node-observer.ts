@@ -1,3 +1,7 @@
+// The hooks through which a simulation's monitors (src/node/monitors) watch a built-in node, and
+// the wrappers that call them. A node in a container has no observer. A message's *position* is its
+// number in the order of delivery.
+
 import type { Network } from '../../base/ports/network.ts';
 import type { MembershipListener } from '../../probe/context.ts';
 import type { AnyStateMachine, LeaderChange } from '../../raft/config.ts';
@@ -80,16 +84,22 @@ export interface ApplicationObserver {
   onRestoring(hasBegun: boolean): void;
   /** Called with true when the library begins to read a snapshot, and with false when it stops. */
   onStreaming(hasBegun: boolean): void;
-  /** A session sends its next message. Returns a callback for the success of that first call. */
+  /**
+   * Called when a session sends a new message. Returns a callback that receives the message's
+   * position if the first attempt succeeds.
+   */
   onSessionMessage(session: number): (position: number) => void;
-  /** A linearizable read is looking at the state. */
+  /** Called when the query function of a linearizable read runs. */
   onQuery(): void;
   /** A call of `apply` has resolved, or has rejected with `result-unknown`. */
   onResult(applied: AppliedMessage<unknown>): void;
   onResultUnknown(position: number): void;
-  /** A message of the leader-only job of `term` was acknowledged. */
+  /** Called when a message sent from `whileLeading` in `term` has been acknowledged. */
   onLeaderMessage(term: number, position: number): void;
-  /** A backup begins. Returns a callback for the number of messages that were restored from it. */
+  /**
+   * Called when a backup begins. Returns a callback, which receives the number of messages in the
+   * backup once it has been restored.
+   */
   onBackup(): (position: number) => void;
   onLogId(logId: number | null): void;
 }
@@ -99,7 +109,7 @@ export interface LeadershipObserver {
   /** Called with true when the application calls `whileLeading`, and with false when that ends. */
   onInterest(isInterested: boolean): void;
   onLeaderChange(change: LeaderChange): void;
-  /** `position` is that of the application's state. */
+  /** Called when `whileLeading` starts its job. `position` is that of the last applied message. */
   onJobStart(job: Pick<Leadership, 'term' | 'signal'>, position: number): void;
   onJobEnd(): void;
 }

@@ -85,7 +85,10 @@ export class NodeState implements StateMachine<ChangeResult> {
     return concatBytes([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${JSON.stringify(rest).slice(1)}`)]);
   }
 
-  /** Drops the data of linearizable reads. The messages stay, for `GET /deliveries`. */
+  /**
+   * Clears the map and the lists. The messages stay, because `GET /deliveries` may read them at any
+   * time, even during a restore.
+   */
   clearValues(): void {
     this.#values.clear();
     this.lists.restore([]);

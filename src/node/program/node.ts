@@ -127,7 +127,10 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   };
 }
 
-/** Simulated nodes share a thread, so the subscription lasts only while this one is created. */
+/**
+ * Calls `create`, and attaches a tracer to the `Raft` that it creates. The hook for new instances
+ * is removed right afterwards, because all simulated nodes share it.
+ */
 function withTracer(sink: TraceSink | null, create: () => Raft<ChangeResult>): Raft<ChangeResult> {
   const formatPayload = (payload: Uint8Array) => formatCommand(payload, maxTracedCommandChars);
   const unsubscribe = sink && onCreation((creation) => addTracer(creation, sink, formatPayload));
@@ -149,8 +152,9 @@ function stackFramesOf(error: Error): string {
 }
 
 /**
- * The clients of a slow node are soon all waiting, and ask nothing new. So it also reads at a fixed
- * rate until it stops, as readiness probes do.
+ * If this node has a slow state machine, issues reads at a fixed rate until the node stops, as a
+ * readiness probe would. Otherwise the node would get few reads, because all its clients are soon
+ * blocked on earlier requests.
  */
 function probeIfSlow(messages: StateAccess, { node, applyDelayMs, timing }: NodeSettings, clock: Clock): void {
   let hasStopped = false;

@@ -247,7 +247,8 @@ const forgottenSessions: ProtocolBug = {
 
     const stripSessions = (requests: readonly ClientRequest[]): readonly ClientRequest[] =>
       requests.map(({ requestId, request }) => {
-        // A session's id is the index of the entry that opened it.
+        // Treat the session's id as the index of the entry that opened it. The id may be higher
+        // than that index (see `nextSessionId`), so some old sessions are not forgotten.
         const isForgotten =
           request.type === 'broadcast' && request.stamp !== null && request.stamp.session < role.termStart;
         return { requestId, request: isForgotten ? { ...request, stamp: null } : request };

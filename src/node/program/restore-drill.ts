@@ -1,9 +1,10 @@
-// Rehearses a disaster while the cluster runs: takes a backup, lets the cluster move on, and then
-// restores the backup twice, each time as a new cluster of one node on this machine. Sessions and
-// fencing tokens live on from each cluster to the next, as they would in its clients.
+// Tests backup and restore while the cluster runs. A *drill* takes a backup, lets the cluster move
+// on, and then restores the backup twice, each time as a new one-node cluster on this machine. Each
+// restored cluster must issue higher session IDs and terms (fencing tokens) than the cluster before
+// it, because real clients would still hold the old ones.
 //
-// The run's own clients stay with the original, because a restore loses their newer writes by
-// design. A broken guarantee ends the process, so it shows on both backends.
+// The workload's clients keep using the original cluster, because a restore loses newer writes by
+// design. A failed check crashes the node, which both Docker runs and simulations report.
 
 import { assert } from '../../base/assert.ts';
 import { errorCode } from '../../base/errors.ts';
@@ -20,9 +21,9 @@ const self = 'restored';
 const address = `0.0.0.0:${peerPort + 1}`;
 /** No pause or slow disk lasts this long, so a restored node has no reason to fail a request. */
 const requestTimeoutMs = 3_600_000;
-/** A single node that has neither led nor used its disk for this many timeouts is stuck. */
+/** A restored node is stuck if it is not leader after this many election timeouts without I/O. */
 const maxIdleElectionTimeouts = 6;
-/** Disk faults end a drill. */
+/** The error codes of injected disk faults. They end a drill without counting as a failure. */
 const excusedCodes: readonly unknown[] = ['EIO', 'ENOSPC', 'hanging-disk'];
 
 /** The newest IDs that a cluster has handed out. */
@@ -34,11 +35,11 @@ interface IssuedIds {
 
 interface Backup {
   readonly path: string;
-  /** Checks the state of a cluster that was restored from it. */
+  /** Checks the state of a cluster that was restored from this backup. */
   readonly verify: (restored: NodeState) => void;
 }
 
-/** Runs drills until the node stops. The pauses grow, because each drill leaves its files. */
+/** Runs drills until the node stops. They get rarer over time, since each leaves files behind. */
 export async function runRestoreDrills(raft: Raft<ChangeResult>, context: ApplicationContext): Promise<void> {
   const { settings, ports } = context;
   const { boot } = raft.status();
@@ -46,13 +47,13 @@ export async function runRestoreDrills(raft: Raft<ChangeResult>, context: Applic
   for (let count = 1; ; count++) {
     await sleep(ports.clock, (maxElectionMs + 2 * settings.streamDelayMs) * count * count * count);
     try {
-      // A node whose directory was put back repeats its boot counts, so the name has the time too.
+      // The name includes the time, because boot counts repeat if a node's disk is rolled back.
       await drill(raft, context, `${settings.dataDirectory}-backup-${boot}-${ports.clock.nowNs()}`);
     } catch (error) {
       if (errorCode(error) === 'stopped') {
         return;
       }
-      // Faults may fail the requests to the original cluster.
+      // Ignore a `RaftError`, because faults may make requests to the original cluster fail.
       if (!(error instanceof RaftError)) {
         failUnlessExcused(error as Error, context);
       }
@@ -75,7 +76,8 @@ async function drill(raft: Raft<ChangeResult>, context: ApplicationContext, path
   const { term, logId } = raft.status();
   const original = { session, term, logId };
 
-  // Recoveries are ordered only if the wall clock does not go back, so faults must not reach it.
+  // Restore with a wall clock that clock faults cannot set back. `recoverCluster` derives the new
+  // term from that clock, and guarantees increasing terms only if it moves forward.
   const originMs = clock.wallMs() - nowMs(clock);
   const steadyClock = { ...clock, wallMs: () => Math.floor(originMs + nowMs(clock)) };
   const operator = { ...context, ports: { ...context.ports, clock: steadyClock } };
@@ -128,14 +130,18 @@ async function restore(
     await raft.read(() => backup.verify(stateMachine));
     return await checkIds(raft, predecessor);
   } catch (error) {
-    // A node that has failed names the cause, which may be a disk fault. Nothing else is excused.
+    // Unwrap a `RaftError`, which the caller would ignore. A restored cluster may fail only because
+    // of a disk fault, which is then the error's cause.
     throw error instanceof RaftError ? (error.cause ?? new Error(`a restored cluster fails: ${error.message}`)) : error;
   } finally {
     await raft.stop({ graceful: false });
   }
 }
 
-/** Counts polls instead of time, so that a pause of the process counts only once. */
+/**
+ * Waits until a restored node is leader. The limit is a number of polls instead of a time, so that
+ * a long pause of the process counts only once.
+ */
 async function waitUntilLeading(raft: Raft<ChangeResult>, { ports, settings }: ApplicationContext): Promise<void> {
   let idleTimeouts = 0;
   while (raft.status().role !== 'leader') {

@@ -101,9 +101,9 @@ export interface NodeSettings {
   readonly paddingBytes: number;
   /** How long each message blocks the state machine of `slowNode`, in milliseconds. */
   readonly applyDelayMs: number;
-  /** The longest pause of a streamed snapshot, a restore or a backup's file, in milliseconds. */
+  /** The maximum delay injected into snapshot streams, restores and backups, in milliseconds. */
   readonly streamDelayMs: number;
-  /** Whether each start of a node draws its own variation of these settings. */
+  /** Whether a node randomly varies these settings at each start (see uneven-settings.ts). */
   readonly isUneven: boolean;
   /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;

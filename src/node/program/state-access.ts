@@ -1,4 +1,5 @@
-// The way from the client API to the replicated state. Each application has its own.
+// The interface through which the HTTP API reads and changes the replicated state, and two of its
+// implementations. Each application in applications.ts chooses an implementation.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
@@ -9,17 +10,18 @@ import type { Session, SessionMessage } from '../../raft/requests/session.ts';
 import type { ChangeResult } from './commands.ts';
 import type { ApplicationObserver } from './node-observer.ts';
 
-/** Each method is like that of `Raft`, with the node's request timeout. */
+/** Each method works like the `Raft` method of the same name, with the node's request timeout. */
 export interface StateAccess {
   broadcast(payload: Uint8Array, stamp?: SessionStamp): Promise<number>;
   apply(payload: Uint8Array): Promise<AppliedMessage<ChangeResult>>;
   read<Value>(query: () => Value): Promise<Value>;
 }
 
-/** Passes each call on to a node that has a state machine. */
+/** Passes each call directly to `raft`, which must have a state machine. */
 export function directAccess(raft: Raft<ChangeResult>, observer: ApplicationObserver | undefined): StateAccess {
   return {
-    // A client with its own session fails over, and its retry must get the result on any node.
+    // A `stamp` means that the client has its own session, and may retry on another node. Use
+    // `apply` for such a message, to test that every node can return its result.
     broadcast: async (payload, stamp) =>
       stamp === undefined
         ? raft.broadcast(payload)
@@ -46,7 +48,7 @@ async function observeResult(call: Promise<AppliedMessage<ChangeResult>>, observ
   }
 }
 
-/** Sends messages in a session of this node, unless they are in the client's own. */
+/** Sends messages in a session that this node opens, unless the client has its own session. */
 export function sessionAccess(
   raft: Raft<ChangeResult>,
   observer: ApplicationObserver | undefined,
@@ -56,7 +58,7 @@ export function sessionAccess(
   const direct = directAccess(raft, observer);
   const withSession = sessionKeeper(raft);
 
-  /** Gives a message half of the time, and then calls again, as the guide advises. */
+  /** Sends a message with half of the timeout, and retries it once with the remaining time. */
   const send = <Value extends number | AppliedMessage<ChangeResult>>(
     payload: Uint8Array,
     call: (message: SessionMessage<ChangeResult>, timeoutMs: number) => Promise<Value>,
@@ -93,7 +95,10 @@ export function sessionAccess(
 
 const finalCodes = ['session-expired', 'already-acknowledged', 'overtaken', 'result-unknown'];
 
-/** Returns a function that lends the node's session. If that expires, the next call opens one. */
+/**
+ * Returns a function that calls `send` with the node's session. The session is opened on first use,
+ * and again after it has expired.
+ */
 function sessionKeeper(raft: Raft<ChangeResult>) {
   let current: Promise<Session<ChangeResult>> | null = null;
 

@@ -44,7 +44,10 @@ export class StoredState {
   readonly #path: string;
   #file: DiskFile | null = null;
   #endOffset = 0;
-  /** These payloads are the library's, and are kept without a copy until they are written. */
+  /**
+   * The messages that are waiting to be written. Their payloads are not copied, because the library
+   * guarantees that the application may keep them.
+   */
   #pending: DeliveredMessage[] = [];
   #lastPendingPosition = 0;
   #writing: Promise<void> | null = null;

@@ -1,11 +1,14 @@
-// A node's state is small, so these delays stand in for the time that a large one takes to copy.
+// Artificial delays for snapshots, restores and backups. The built-in node's state is small, so
+// these delays simulate the time that a large state would take to copy.
 
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** Returns a function that waits for up to `streamDelayMs` in half of its calls. */
+/**
+ * Returns a function that, with probability 1/2, sleeps for a random time up to `streamDelayMs`.
+ */
 export function streamPauses({ seed, node, streamDelayMs }: NodeSettings, clock: Clock): () => Promise<void> {
   const random = seededRandom(seed).fork(`streams of ${node} from ${clock.nowNs()}`);
   return async () => {

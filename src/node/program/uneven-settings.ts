@@ -1,5 +1,6 @@
-// Operators do not keep the settings of their nodes equal. A difference must be either harmless, or
-// refused in such a way that the node can join once it is corrected.
+// Implements `--option settings=uneven`, which gives each node different settings, as operators
+// often do. The library must either tolerate a difference, or refuse the node in such a way that it
+// can join once its settings are corrected.
 
 import { assert } from '../../base/assert.ts';
 import { sleep, toPromise } from '../../base/ports/clock.ts';
@@ -10,7 +11,11 @@ import { Raft } from '../../raft/raft.ts';
 import { segmentNumbers } from '../../raft/storage/segments.ts';
 import { type NodeSettings, nodeTimeouts } from './settings.ts';
 
-/** Draws the settings of one start. The last founder may first try some that must be refused. */
+/**
+ * Returns random, harmless settings for one start of a node. Before its first start, the last
+ * member sometimes runs briefly with a wrong member list or lease setting, in a separate directory,
+ * to check that the other members refuse it.
+ */
 export async function unevenSettings(
   settings: NodeSettings,
   { clock, disk, network }: Pick<RaftPorts, 'clock' | 'disk' | 'network'>,
@@ -38,12 +43,15 @@ export async function unevenSettings(
   return harmlessVariation(settings, random);
 }
 
-/** Timeouts and intervals stay within those of the run, on which the monitors rely. */
+/**
+ * Varies the settings that may differ between nodes. Timeouts and intervals stay within the run's
+ * configured bounds, because the monitors rely on those bounds.
+ */
 function harmlessVariation(settings: NodeSettings, random: Random): NodeSettings {
   const { timing, compaction, limits } = settings;
   const [minMs, maxMs] = timing.electionTimeoutMs;
   const quarterMs = Math.floor((maxMs - minMs) / 4);
-  // Leases require the same minimum on all nodes.
+  // Raise the minimum election timeout only without leases, which need it to be equal on all nodes.
   const raisedMs = timing.leaseClockDrift === undefined ? random.integer(0, quarterMs) : 0;
   const snapshotBytes = random.pick([5, 50]) * (100 + settings.paddingBytes);
 
