@@ -96,8 +96,8 @@ export function searchBreadthFirst<State, Action>(
   let stopReason: StopReason | null = null;
   expander.seed();
   while (stopReason === null && levels.advance()) {
-    // Findings end the search only between levels, so that the counts do not depend on the order
-    // within one.
+    // Stop for a finding only between levels, so that the state counts do not depend on the order
+    // in which a level is expanded.
     if (isDecided(model, expander.discoveries)) {
       stopReason = 'found';
     } else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) {

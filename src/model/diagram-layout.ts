@@ -60,19 +60,19 @@ const rowHeight = 32;
 const noteHeight = 22;
 /** The width of the step-number column, in pixels. */
 const numbersWidth = 26;
-/** From a lifeline to its label, and from a label to the edge of the diagram. */
+/** The space between a lifeline and its label, and between a label and the diagram's edge. */
 const labelGap = 14;
 const labelMargin = 8;
-/** From the middle of a line of text down to its baseline. */
+/** The distance from the middle of a line of text down to its baseline. */
 const baselineOffset = 4;
 /**
- * How far a label moves down if it is forced to the side of the arrows: above those that leave, or
- * below the one that arrives.
+ * The vertical offset of a label that has to share a side of its lifeline with arrows. An event's
+ * label moves above the outgoing arrows, and a message's label below the incoming arrow.
  */
 const labelShifts = { event: -9, message: 12 };
 /**
- * The arrow of an undelivered message: its width, its drop, and the extra drop of each further one
- * from the same step.
+ * The shape of an undelivered message's arrow. It is `width` wide and descends by `drop`. Each
+ * further arrow from the same step descends by `spread` more.
  */
 const inFlightArrow = { width: 36, drop: 8, spread: 6 };
 /** How far a lost message ends before its receiver, as a fraction of the gap between lifelines. */
@@ -224,7 +224,7 @@ class Layout {
 
     const fromX = this.#x(message.from);
     const direction = Math.sign(receiver - message.from);
-    // A cross lies just short of the receiver, so that it is never on another lifeline.
+    // A lost message ends in a cross just before the receiver, so the cross is never on a lifeline.
     const shortfall = kind === 'lost' ? lostShortfall : 0;
     const toX = this.#x(receiver - shortfall * direction);
     // A message that no step sent was in flight from the start, so its arrow begins at the top of

@@ -143,7 +143,8 @@ export class Expander<State, Action> {
       }
 
       if (this.#pollVisitedFull()) {
-        // The retry generates these states again. It finds them visited, so `unique` stays right.
+        // Reset the counts that the retry will increment again. `unique` needs no reset, because
+        // the retry finds these states already visited.
         this.counts.states = states;
         this.counts.outOfBounds = outOfBounds;
         return false;

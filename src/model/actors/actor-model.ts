@@ -3,7 +3,7 @@
 // A state is a short array of integers, called *words* (see `SystemState`). Its parts, such as an
 // actor's local state or a message in its *envelope*, are stored once in a `ComponentStore`, and
 // the words hold their IDs. So a step copies the array and replaces a few IDs; `ActorTransitions`
-// remembers which.
+// computes and caches the new IDs.
 //
 // States are never modified once they are returned.
 
@@ -83,7 +83,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     const historyId = this.#store.idOf({ history: history.initial });
     const words = [crashCount, deliveredInputs, historyId, ...names.map(() => noId)];
 
-    // Starting each actor fills in its word.
+    // Starting an actor replaces its `noId` placeholder with the ID of its initial state.
     for (const id of names.keys()) {
       this.#apply(words, id, this.#transitions.start(id));
     }

@@ -41,7 +41,7 @@ export class SystemFormatter<Local, Message, Input, History> {
     }
   }
 
-  /** Returns a line for each actor and each message in flight, followed by those of the history. */
+  /** Describes a state: one line per actor, one per in-flight message, and then the history. */
   state({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): string[] {
     const { formatter } = this.#system;
     const lines = nodes.map(({ id, up, timers, local }) => {

@@ -124,7 +124,7 @@ export class Permutations<Local, Message, Input, History> {
   }
 }
 
-/** The number of parts for whose hashes there is room at first. */
+/** The initial capacity of `hashes`, in state parts. */
 const initialCapacity = 4096;
 
 /** Moves each bit `i` to position `mapping[i]`. */

@@ -67,7 +67,7 @@ export interface ActorEvent {
   readonly kind: EventKind;
   /** The index of the actor. */
   readonly node: number;
-  /** Which of the timers, inputs, choices or ways to crash. */
+  /** The index of the timer, input, choice or crash outcome, depending on `kind`. */
   readonly index: number;
   readonly description: string;
 }

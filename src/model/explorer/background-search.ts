@@ -50,8 +50,8 @@ export class BackgroundSearch<State, Action> {
   readonly #visited = VisitedSet.empty();
   readonly #levels: LevelSearch<State, Action>;
   /**
-   * For each property, the path to its best discovery. The page polls, and each path takes a
-   * replay.
+   * The path to each property's best example or counterexample. It is cached because the page
+   * polls, and rebuilding a path means replaying it.
    */
   readonly #pathCache = new Map<number, { key: string; path: readonly string[] }>();
   #status: SearchStatus = 'searching';

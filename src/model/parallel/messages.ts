@@ -1,5 +1,6 @@
 // What the main thread of a parallel search (`search-in-parallel.ts`) and its worker threads
-// (`thread.ts`) send each other.
+// (`thread.ts`) send each other. A *block* is a shared buffer of states that have yet to be
+// expanded.
 
 import type { Discovery, SearchCounts } from '../expander.ts';
 import type { WalkPaths } from '../simulation.ts';
@@ -54,6 +55,7 @@ export type Task =
 export interface Reply {
   /** The thread's cumulative counters, such as the number of visited states. */
   readonly counts: SearchCounts;
+  /** The last state of the best example or counterexample so far, by property index. */
   readonly discoveries: ReadonlyMap<number, Discovery>;
   readonly walkPaths: WalkPaths;
   /** Buffers of newly discovered states that have yet to be expanded. */

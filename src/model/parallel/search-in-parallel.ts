@@ -143,7 +143,7 @@ class ParallelSearch<State, Action> {
         return { type: 'walk', walks };
       },
       (task, reply) => {
-        // Walks that the thread did not get to go back into the pool.
+        // Walks that the thread did not finish are left for a later task.
         remaining += task.walks - reply.walks;
         this.#checkLimits();
         if (isDecided(this.#model, this.#threads.walkPaths)) {

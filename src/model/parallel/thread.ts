@@ -41,7 +41,7 @@ function addToFrontier(entry: FrontierEntry): void {
  * for idle threads to pick up.
  */
 const statesPerDfsTask = 10_000;
-/** The number of those states between two checks for a full visited set. */
+/** The number of states that a depth-first task expands between checks for a full visited set. */
 const statesPerDfsBatch = 100;
 
 port.on('message', (task: Task) => port.postMessage(handleTask(task)));

@@ -17,8 +17,8 @@ export class ThreadPool {
   readonly #threads: readonly Thread[];
 
   /**
-   * Starts `count` threads, each with its own seed. `discoveries` is what the main thread has found
-   * so far.
+   * Starts `count` threads, each with its own seed. `discoveries` holds the examples and
+   * counterexamples that the main thread has found so far, by property index.
    */
   constructor(
     count: number,

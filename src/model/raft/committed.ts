@@ -1,6 +1,6 @@
-// What must follow from the committed entries: the messages delivered, the members, and the open
-// sessions. The properties compare each node with this. It shares no code with the protocol, so a
-// bug there cannot hide itself.
+// Computes the state that the committed entries imply: the delivered messages, the members and the
+// open sessions. The model's properties compare each node with this state. It is computed without
+// the protocol's code, so a bug in the protocol cannot hide itself.
 
 import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import { sameStamp } from '../../raft-rules/entries.ts';

@@ -1,5 +1,6 @@
-// The application on a node of the model. It remembers the messages delivered to it, and the first
-// thing that was wrong with a delivery, which the property "Delivered In Order" reports.
+// The state machine (the *application*) of a node in the Raft model. It remembers the messages
+// delivered to it, and the first thing that was wrong with a delivery, which the property
+// "Delivered In Order" reports.
 
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';

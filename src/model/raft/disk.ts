@@ -33,7 +33,7 @@ export const emptyDisk: DiskContent = {
   snapshots: [],
 };
 
-/** Returns the disk contents after a write. */
+/** Returns the disk contents after a write. `restartAfter` resets the log to follow a snapshot. */
 export function applyWrite(
   disk: DiskContent,
   { term, votedFor, restartAfter, truncateFrom, entries }: Omit<Write, 'write'>,

@@ -83,7 +83,7 @@ export function hasAtMostOnceDelivery({ network }: RaftScope): boolean {
   return network !== 'unordered-duplicating';
 }
 
-/** The shared rules take node names only for their messages, which are not used here. */
+/** A placeholder node name. The checks in raft-rules need names only for their error messages. */
 const unnamed = '';
 
 export function createHistoryRecorder(scope: RaftScope): HistoryRecorder<RaftHistory> {
@@ -137,11 +137,12 @@ function recordElection(history: RaftHistory, node: number, term: number): RaftH
 }
 
 /**
- * Appends the entries that no node had committed yet, and checks that the others are the ones
- * recorded.
+ * Records a node's commits. Appends the entries that no node had committed yet, and checks that the
+ * remaining entries equal the ones already recorded at their indexes.
  */
 function recordCommits(history: RaftHistory, { from, entries, term }: Observation & { type: 'commits' }): RaftHistory {
-  // Entries after a gap are not appended, and so count as different below.
+  // If the entries start beyond the end of the committed log, none is appended. The check below
+  // then reports a violation.
   const nextIndex = history.committed.length + 1;
   const added = from > nextIndex ? [] : entries.slice(nextIndex - from).map((entry) => ({ entry, term }));
   const extended = added.length === 0 ? history : { ...history, committed: [...history.committed, ...added] };

@@ -1,5 +1,5 @@
-// What clients may ask of the Raft model. Every request has a fixed ID, from which its purpose
-// follows, so a state need not store what each response is for.
+// The client requests and other external inputs of the Raft model. Every request has a fixed ID,
+// which also determines its kind, so a state need not store which request a response belongs to.
 
 import type { Configuration, Request, SessionStamp } from '../../raft/protocol/messages.ts';
 import type { ActorSystem } from '../actors/actor.ts';
@@ -66,7 +66,8 @@ function sessionBroadcast(index: number, firstId: number): RaftInput {
 }
 
 function change(requestId: number, members: Configuration): RaftInput {
-  // The precondition and the roll call only hold changes back, so safety must not depend on them.
+  // Skip the compare-and-set check (`readIndex`) and the check for a live majority (`force`). Both
+  // only prevent some changes, so the protocol must be safe without them.
   return { kind: 'request', requestId, request: { type: 'change-membership', members, readIndex: null, force: true } };
 }
 

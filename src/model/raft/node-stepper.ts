@@ -1,6 +1,8 @@
 // The model's counterpart of the library's driver (raft/driver/driver.ts). A stepper serves one
 // action of the model: `RaftActor` creates it from a node's state, gives it an event or completes a
 // disk write, and calls `finish` for the new state and the commands to the actor system.
+//
+// The *scope* holds the model's bounds, such as the maximum term (see scope.ts).
 
 import { AssertionError, assert, present, unreachable } from '../../base/assert.ts';
 import { EffectQueue } from '../../raft/protocol/effect-queue.ts';
@@ -30,7 +32,7 @@ import type { Protocol, RaftScope } from './scope.ts';
  * produces another event, that event is processed too.
  */
 export class NodeStepper {
-  /** What the node did in this step, for the history (history.ts). */
+  /** The facts that this step adds to the model's history, such as commits (see history.ts). */
   readonly observations: Observation[] = [];
   readonly #scope: RaftScope;
   readonly #protocol: Protocol;

@@ -2,7 +2,8 @@
 //
 // - `always`: a condition on the nodes, which must hold in every state.
 // - `neverViolated`: a rule about the past, which history.ts checks as events happen.
-// - `sometimes`: a situation that some node must reach, or else the scope is too small to test it.
+// - `sometimes`: a situation that some node must reach, or else the model's bounds (its *scope*)
+//   are too small to test it.
 
 import type { Entry } from '../../raft/protocol/messages.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';

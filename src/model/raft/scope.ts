@@ -153,5 +153,5 @@ const openedSession: readonly Entry[] = [
   { kind: 'noop', term: 1 },
   { kind: 'session', term: 1, limits: { maxSessions: 4, maxPendingMessages: 100 } },
 ];
-/** The ID of that session, which is the log index of the entry that opens it. */
+/** The ID of the session in `openedSession`, which is the log index of the entry that opens it. */
 export const sessionId = 2;

@@ -1,5 +1,5 @@
-// The properties that compare a node's snapshots and its application with what the committed
-// entries imply (committed.ts).
+// The properties that compare a node's snapshots and its state machine (the *application*) with the
+// state that the committed entries imply (committed.ts).
 
 import type { LogStart } from '../../raft/protocol/state.ts';
 import type { ActorView, SystemView } from '../actors/actor.ts';
