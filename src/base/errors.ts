@@ -11,7 +11,8 @@ export function brandErrorClass(errorClass: abstract new (...parameters: never) 
   Object.defineProperty(errorClass.prototype, brand, { value: true });
   Object.defineProperty(errorClass, Symbol.hasInstance, {
     value(this: unknown, thrown: unknown): boolean {
-      // Subclasses inherit this method, but the brand does not prove that an error is of theirs.
+      // Subclasses inherit this method. The brand does not identify a subclass, so they get the
+      // ordinary check.
       if (this !== errorClass) {
         return isInstance.call(this, thrown);
       }

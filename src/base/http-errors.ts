@@ -1,5 +1,9 @@
+// The state of the `http-errors` fault, which makes a stub respond with error statuses. A stub is a
+// program that stands in for an outside service, such as a payment API.
+
 /**
- * Makes a share of the requests to a stub fail, `before` they reach it or `after` it has responded.
+ * A fault that fails `percent` of a stub's requests with `status`, either `before` they reach the
+ * stub or `after` the stub has handled them.
  */
 export interface HttpError {
   readonly status: number;
@@ -36,7 +40,10 @@ export class HttpErrors {
     this.#faults.clear();
   }
 
-  /** Returns the error status for a request that has come this far, or null to let it pass. */
+  /**
+   * Decides whether a request fails at the point `when`. Returns the error status, or null to let
+   * the request pass.
+   */
   nextStatus(when: HttpError['when']): number | null {
     for (const fault of this.#faults.values()) {
       if (fault.when !== when) {

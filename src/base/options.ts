@@ -248,7 +248,7 @@ export const durationRangeType: OptionType<number | string, Range> = {
   input: numberOrString,
   value: rangeSchema(1),
   parse: (input, flag) => parseDurationRangeUs(String(input), flag).map((boundUs) => Math.round(boundUs / 1000)),
-  // The set makes one duration of two equal bounds.
+  // If the bounds are equal, only one is printed.
   format: (rangeMs) => [...new Set(rangeMs)].map((boundMs) => boundMs / 1000).join('..'),
 };
 

@@ -44,7 +44,10 @@ const unknownFieldMessage = 'unknown field';
 interface UnknownField {
   readonly name: string;
   readonly suggestion: string | null;
-  /** What lacks the field, if its path leaves that open: `an image with compose`. */
+  /**
+   * Describes the object that has the unknown field, such as `an image with compose`. Undefined if
+   * the field's path says enough.
+   */
   readonly owner: string | undefined;
 }
 
@@ -66,7 +69,7 @@ export function objectOf<Type = Fields>(
         }
       }
     }),
-    // The outputs of an intersection must merge.
+    // `v.intersect` merges the outputs of its schemas, and an empty object cannot cause a conflict.
     v.transform(() => ({})),
   );
   return v.pipe(anyObject(expected), v.intersect([v.object<v.ObjectEntries>(entries), hasOnlyKnownFields]));

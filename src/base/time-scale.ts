@@ -1,4 +1,4 @@
-/** The minimum election timeout for which the fixed timeouts and delays are written. */
+/** The harness's fixed timeouts and delays are designed for this minimum election timeout. */
 const referenceMs = 300;
 /** Disks and event loops do not get faster with the election timeout, so there is a limit. */
 const minScale = 0.2;

@@ -3,15 +3,16 @@
 
 /**
  * The faults that reset connections. Any message to the host that opened a connection counts as a
- * response, and the server has processed the request. The server gets RST. A link's clients get RST
- * and FIN in turn: proxies and exiting processes send FIN, which raises no error on the socket.
+ * response, so the server has already processed the request. The server always gets RST. The
+ * clients on a link get RST and FIN alternately, because proxies and exiting processes send FIN,
+ * which raises no error on the socket. The faults differ in when they reset a connection:
  *
- * - `drop-responses`: instead of a response.
- * - `cut-responses`: after a part of a response, or right after all of it.
- * - `reset-handshakes`: instead of one of a connection's first responses, or of any on a connection
- *   older than the fault, which forces a new handshake.
+ * - `drop-responses`: instead of delivering a response.
+ * - `cut-responses`: after delivering a part of a response, or right after all of it.
+ * - `reset-handshakes`: instead of delivering one of the first responses. A connection that is
+ *   older than the fault may be reset at any response, to force a new handshake.
  * - `reset-idle`: while neither end sends anything.
- * - `drop-commits`: instead of a response that acknowledges a commit.
+ * - `drop-commits`: instead of delivering a response that acknowledges a commit.
  */
 export const resetFaults = [
   'drop-responses',
@@ -121,7 +122,10 @@ export interface LinkTraffic extends Readonly<Record<ResetFault, number>> {
   readonly bulkBytes: number;
 }
 
-/** Heartbeats and acknowledgements are smaller than this. Agent::Link has the same number. */
+/**
+ * The size from which a transmission counts as bulk data, and not as a heartbeat or an
+ * acknowledgement. node-image/lib/Agent/Link.pm uses the same number.
+ */
 export const minBulkBytes = 1000;
 
 export const noTraffic: LinkTraffic = {

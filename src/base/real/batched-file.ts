@@ -1,9 +1,9 @@
 import { openSync, writeSync } from 'node:fs';
 
 /**
- * Returns a function that appends to a file, in a single write per turn of the event loop. Written
- * lines survive if the process is killed. The file is opened on the first write, so its directory
- * need not exist before that.
+ * Returns a function that appends to a file, in a single write per turn of the event loop. If the
+ * process is killed, it loses only the lines of the current turn. The file is opened on the first
+ * write, so its directory need not exist before that.
  */
 export function batchedAppender(path: string): (lines: string) => void {
   let fd: number | null = null;

@@ -141,8 +141,8 @@ function listen(directory: string, name: string): Promise<Server> {
 }
 
 /**
- * Whether a process is listening on this socket, even if it is paused. Only Linux tells a full
- * backlog from a dead listener.
+ * Whether a process is listening on this socket, even if the process is paused. If the socket's
+ * backlog is full, only Linux can distinguish it from the socket of a dead process.
  */
 function isAlive(directory: string, name: string): Promise<boolean> {
   return withSocketPath(directory, name, async (path) => {
@@ -199,7 +199,8 @@ async function withSymlinkedPath<T>(directory: string, name: string, use: (path:
     await fs.promises.symlink(resolvePath(directory), link);
     return await use(join(link, name));
   } finally {
-    // This must reject if someone has removed the link, because a live holder then looked dead.
+    // `unlink` rejects if someone has removed the link. That is intended: without the link, `use`
+    // may have mistaken a live holder for a dead one.
     await fs.promises.unlink(link);
     await fs.promises.rmdir(folder);
   }

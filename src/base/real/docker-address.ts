@@ -40,7 +40,8 @@ export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): 
     ...inRuntimeFolder('podman/podman.sock'),
     '/run/podman/podman.sock',
   ];
-  // One that exists but is forbidden makes for the better error.
+  // Fall back to a socket that this user may not access, because "permission denied" is a more
+  // helpful error than "not found".
   const socket = sockets.find(isWritable) ?? sockets.find((path) => existsSync(path));
   return socket === undefined ? {} : { DOCKER_HOST: `unix://${socket}` };
 }

@@ -1,5 +1,5 @@
-// `runs/latest` is a symlink to the newest run. Windows and some file systems allow none. There a
-// text file names the run, and commands resolve `runs/latest` through it.
+// `runs/latest` is a symlink to the newest run. On Windows, and on file systems without symlinks, a
+// text file names the run instead, and commands resolve `runs/latest` through that file.
 
 import { randomUUID } from 'node:crypto';
 import { existsSync, lstatSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
@@ -22,7 +22,8 @@ export function updateLatest(folder: string): void {
       const remedy = `Move ${latest}, or choose another directory with --runs-dir.`;
       throw new ChaosError('latest-taken', `${latest} exists, but is not a symbolic link`, { remedy });
     }
-    // Windows and WSL may share a folder, so the other kind of pointer may exist, and be stale.
+    // Write either the symlink or the text file, and remove the other. Windows and WSL may share a
+    // folder, so the other may be left from an earlier run.
     if (process.platform !== 'win32' && tryReplaceLink(latest, target)) {
       rmSync(join(runsDirectory, pointerFile), { force: true });
     } else {

@@ -21,7 +21,7 @@ export function withPasteableCommands(message: string): string {
   });
 }
 
-/** The words that start this very copy of raft-chaos from the current folder. */
+/** Returns the command that starts this installation of raft-chaos from the current folder. */
 function launcher(): string {
   const program = join(builtFolder, 'cli/main.js');
 
@@ -51,8 +51,9 @@ function tryRealpath(path: string): string | null {
 }
 
 /**
- * Double quotes work in cmd, PowerShell and Git Bash. A word that one of them would expand there
- * has no common spelling, and is quoted for PowerShell, which also takes typographic quotes.
+ * Converts a POSIX-quoted word for Windows. Double quotes work in cmd, PowerShell and Git Bash. If
+ * one of these shells would expand a character inside them, the word gets PowerShell's single
+ * quotes instead. PowerShell treats typographic quotes as quotes too.
  */
 function requoteForWindows(quoted: string): string {
   const [word = ''] = shellSplit(quoted);

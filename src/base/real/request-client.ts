@@ -48,7 +48,7 @@ export function httpRequestClient(clock: Clock, module: object = http, staysConn
   };
 }
 
-/** What all calls of a client share. */
+/** The resources that all calls of a client share. */
 interface Transport {
   readonly clock: Clock;
   readonly agent: Agent;
@@ -141,7 +141,10 @@ function startCall(
   return () => abort('connection-lost', 'the client was closed');
 }
 
-/** Keep-alive timeouts are a second or more, of which the latency of the network takes a part. */
+/**
+ * A connection counts as idle after this long. Servers' keep-alive timeouts are at least a second,
+ * and the remaining 100 ms allow for network latency.
+ */
 const minIdleNs = 0.9e9;
 const lastResponseNs = new WeakMap<Socket, number>();
 

@@ -1,3 +1,5 @@
+// Creates TLS certificates for stubs, the programs that stand in for outside HTTPS services.
+
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
 import { getOrCreate } from '../multimap.ts';
 
@@ -23,7 +25,9 @@ const tags = { integer: 2, bits: 3, octets: 4, oid: 6, utf8: 12, utcTime: 23, ti
 const fieldTags = { version: 0xa0, extensions: 0xa3, dnsName: 0x82 };
 const oids = { ed25519: [43, 101, 112], commonName: [85, 4, 3], subjectAltName: [85, 29, 17] };
 
-/** Encodes the structure of RFC 5280, section 4.1. Node.js can only parse it. */
+/**
+ * Encodes an X.509 certificate (RFC 5280, section 4.1) by hand, because Node.js cannot create one.
+ */
 function createCertificate(host: string): StubCertificate {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const algorithm = sequence(der(tags.oid, oids.ed25519));

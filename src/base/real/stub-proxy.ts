@@ -22,8 +22,8 @@ interface StubProxyOptions {
 const sessionOptions = { secureOptions: constants.SSL_OP_NO_TICKET, sessionTimeout: 7 * 24 * 3600 };
 
 /**
- * Creates the reverse proxy in front of a stub, which terminates TLS and injects errors. Its two
- * servers are not listening yet.
+ * Creates the reverse proxy in front of a stub, a program that stands in for an outside service.
+ * The proxy terminates TLS and injects errors. Its HTTP and HTTPS servers are not listening yet.
  */
 export function createStubProxy({ http, https, certificate, stubPort, nextStatus }: StubProxyOptions) {
   const forward: http.RequestListener = (request, response) => {
@@ -34,8 +34,8 @@ export function createStubProxy({ http, https, certificate, stubPort, nextStatus
       return respondWithError(response, refusal, 'before');
     }
 
-    // A reused connection could be closed by the stub just as a request is sent, which would be a
-    // fault that nobody injected.
+    // Use a new connection for each request. The stub could close a reused connection just as a
+    // request is sent, which would be a fault that nobody injected.
     const upstream = http.request({ host: '127.0.0.1', port: stubPort, method, path, headers, agent: false });
     upstream.on('error', () => response.destroy());
     upstream.on('response', (stubResponse) => {

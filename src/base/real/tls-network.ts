@@ -106,7 +106,8 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
  * of a connection must have the same `secret`. It names no node, so `peerNames` is null.
  */
 export function preSharedKeyNetwork(secret: string): Network {
-  // OpenSSL limits the length of a key, and ties it to cipher suites with SHA-256.
+  // The secret is hashed because OpenSSL limits the length of a pre-shared key. OpenSSL also
+  // requires a cipher suite with SHA-256 for such a key.
   const psk = createHash('sha256').update(secret).digest();
   const common = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
   const client = {
@@ -121,7 +122,7 @@ export function preSharedKeyNetwork(secret: string): Network {
     connect: (options) => tlsConnect({ ...options, ...client }),
     readyEvent: 'secureConnect',
     acceptor: (opened) => {
-      // Without a certificate, the server can finish no handshake but one with the key.
+      // The server has no certificate, so a handshake can succeed only with the pre-shared key.
       const server = createServer({ ...common, pskCallback: () => psk });
       return createAcceptor(server, (accepted) => (socket) => opened(accepted, socket));
     },

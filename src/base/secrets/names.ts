@@ -20,14 +20,17 @@ const harmlessName = /idempoten|fenc|(timeout|ttl)([-_]?m?s)?$/i;
 /** Matches names that only say where a credential is, or how it is used. */
 const descriptiveName = /(file|path|dir|sock|host|name|mode|method|type)$|^oldpwd$/i;
 
-/** `key` usually names a record, but some APIs take their credential in it. Those are long. */
+/**
+ * A field named `key` usually identifies a record, but some APIs use it for a credential. Its value
+ * counts as a credential from this length on.
+ */
 const minApiKeyChars = 24;
 
 export function isSecret(name: string, value: string): boolean {
   if (harmlessName.test(name) || descriptiveName.test(name)) {
     return false;
   }
-  // `dbPass` becomes `db-Pass`, which tells it from `bypass`.
+  // Split camelCase, so that `dbPass` ends in the word `pass` and `bypass` does not.
   const words = name.replaceAll(/(?<=[a-z])(?=(Pass|Key)$)/g, '-');
   return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
 }

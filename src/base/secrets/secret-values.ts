@@ -1,15 +1,24 @@
 import { getOrCreate } from '../multimap.ts';
 
-/** A secret is found by its first characters, so that one that was cut off is found too. */
+/**
+ * The search looks for a secret's first characters, its *head*, so that it also finds a truncated
+ * secret.
+ */
 const headLength = 4;
 export const minSecretLength = 8;
 
-/** From this length on, a declared secret counts even if it is a word or a number. */
+/**
+ * A value that the user has declared secret is redacted from this length on, even if it looks like
+ * an ordinary word or number.
+ */
 const minDeclaredLength = 10;
 
-/** Values to find in texts, also where they are escaped, encoded or cut off. */
+/** A set of secrets that can be found in a text, even if they are escaped, encoded or truncated. */
 export class SecretValues {
-  /** Names that results refer to, such as those of nodes. They stay even if a password is one. */
+  /**
+   * Names that results refer to, such as node names. They are never redacted, even if a password
+   * equals one of them.
+   */
   readonly names = new Set<string>();
   readonly #values = new Set<string>();
   readonly #spellingsByHead = new Map<string, Set<string>>();
@@ -19,7 +28,10 @@ export class SecretValues {
     return this.#values.size;
   }
 
-  /** Ignores a short or common value. Each line counts alone, because logs add a prefix to each. */
+  /**
+   * Adds a secret, unless it is short or common. Each line of the value is added separately,
+   * because logs put a prefix before every line.
+   */
   add(value: string, isDeclared: boolean): void {
     for (const line of value.split('\n').map((untrimmed) => untrimmed.trim())) {
       if (this.#isCommon(line, isDeclared) || this.#values.has(line)) {
@@ -33,7 +45,9 @@ export class SecretValues {
     }
   }
 
-  /** `replacementOf` gets the length of what it replaces. */
+  /**
+   * Replaces each secret in `text`. `replacementOf` receives the number of characters to replace.
+   */
   replace(text: string, replacementOf: (length: number) => string): string {
     if (this.size === 0) {
       return text;
@@ -57,7 +71,10 @@ export class SecretValues {
     return result + text.slice(copiedUpTo);
   }
 
-  /** The length of a secret at `start`, if it is whole or the text was cut there, and else 0. */
+  /**
+   * Returns how many characters of `secret` occur at `start`. A partial match counts only if the
+   * text seems to be truncated there; otherwise the result is 0.
+   */
   #matchLength(text: string, start: number, secret: string): number {
     let length = headLength;
     while (length < secret.length && text[start + length] === secret[length]) {
@@ -69,14 +86,20 @@ export class SecretValues {
     return length === secret.length || hasEllipsis || endsQuotation ? length : 0;
   }
 
-  /** Whether a value, such as `postgres` or `86400000`, also occurs in texts as something else. */
+  /**
+   * Whether a value, such as `postgres` or `86400000`, is too common in ordinary text to be
+   * redacted.
+   */
   #isCommon(value: string, isDeclared: boolean): boolean {
     const isOrdinary = value.length < minSecretLength || /^([a-z]{1,10}|[\d.]{1,16})$/.test(value);
     return this.names.has(value) || (isOrdinary && !(isDeclared && value.length >= minDeclaredLength));
   }
 }
 
-/** A value in JSON, `console.log`, SQL, URLs, Base64, hex, and bytes that are read as Latin-1. */
+/**
+ * Returns the forms that a value takes in JSON, `console.log`, SQL, URLs, Base64 and hex, and when
+ * its bytes are read as Latin-1.
+ */
 function spellingsOf(value: string): readonly string[] {
   const inJson = (text: string): string => JSON.stringify(text).slice(1, -1);
   const bytes = Buffer.from(value);

@@ -1,9 +1,10 @@
-// The secrets of this process's run. They are noted where they are handed to the system under test,
-// and redacted where data enters the run's folder or an error leaves the process. Reports, nightly
-// runs and issues are made from those, and so need no redaction of their own.
+// Keeps secrets out of a run's output. The `note...` functions remember each secret when it is
+// handed to the system under test. The `redact...` functions remove the secrets when data enters
+// the run's folder or an error leaves the process. Reports and issues are built from that redacted
+// data, so they need no redaction of their own.
 //
-// The state is global, like `process.env`. Each run begins with none, so that its stored history
-// does not depend on what its process ran before.
+// The state is global, like `process.env`. Each run begins with no known secrets, so that its
+// stored history does not depend on earlier runs in the same process.
 
 import { unescape as decodePercents } from 'node:querystring';
 import { isSecretSetting } from './names.ts';
@@ -17,14 +18,20 @@ interface RunNames {
   readonly common: readonly string[];
 }
 
-/** A client may get a new token for every operation, and each would slow down every search. */
+/**
+ * Once this many secrets are known, no more are taken from requests. A client may get a new token
+ * for every operation, and each secret slows down redaction.
+ */
 const maxValuesForRequests = 200;
 
 let values = new SecretValues();
 let declaredNames: readonly string[] = [];
 let activeRuns = 0;
 
-/** Executes a run. Its secrets stay known until the next one, and overlapping runs share theirs. */
+/**
+ * Executes a run with a fresh set of secrets, which is kept until the next run begins. Overlapping
+ * runs share one set.
+ */
 export async function withSecrets<Result>({ declared, common }: RunNames, run: () => Promise<Result>): Promise<Result> {
   if (activeRuns === 0) {
     values = new SecretValues();
@@ -118,7 +125,11 @@ export function overwriteSecrets(text: string): string {
 /** The fields by which the harness tells anomalies, errors, faults and events apart. */
 const structuralFields = ['kind', 'code', 'nemesis', 'model', 'event', 'what'];
 
-/** Redacts the value of a field, or its name if `field` is null. Identifiers keep their meaning. */
+/**
+ * Redacts `text`, which is the value of `field`, or a field's name if `field` is null. Names and
+ * the values of `structuralFields` are kept if they are plain identifiers, because the harness
+ * relies on them.
+ */
 export function redactField(text: string, field: string | null): string {
   if (field === null || structuralFields.includes(field)) {
     return /^[a-z][a-zA-Z-]*$/.test(text) ? text : redact(text);

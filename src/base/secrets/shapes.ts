@@ -12,11 +12,14 @@ const name = [
 const quote = String.raw`\\{0,7}["']`;
 const wordCharacter = String.raw`[^\s"'&,;\\]`;
 
-/** In each pattern, group 1 precedes the credential, and group 2 is it. None spans lines. */
+/**
+ * In each pattern, group 1 is the text before the credential, and group 2 is the credential. No
+ * pattern matches across lines.
+ */
 const shapes = [
   // The password in a URL may contain `/` and `@`, but `http://host:80/@ann` has none.
   /(:\/\/[^\s/:"[]{0,256}:)(?!(?<=https?:\/\/[^\s/]*)\d+[/?])((?:(?!:\/\/)[^\s"]){1,512})(?=@)/g,
-  // A long user without a password is a token.
+  // In a URL, a long user name without a password is a token.
   /(:\/\/)(\w{20,256})(?=@)/g,
   /\b(Bearer |Basic )(?![A-Z]?[a-z]+(?![\w+/=-]))([\w.~+/=-]{8,})/g,
   // A JSON Web Token, or a key for Stripe, GitHub or Slack.

@@ -32,19 +32,21 @@ function withPlainStacks<Value>(maxFrames: number, call: () => Value): Value {
 }
 
 /**
- * Matches `at name (location)` and `at location`. A path may contain parentheses too, so text that
- * begins like a path is no name. The frame of code run by `eval` begins with the `eval` call.
+ * Captures the location in `at name (location)` or `at location`. A path may contain parentheses
+ * too, so text that begins like a path is not taken for a name. For code run by `eval`, the
+ * location is that of the `eval` call.
  */
 const framePattern = /^ +at (?:async )?(?:eval \(eval at )?(?:(?!\/|file:|\w:\\)[^(\n]*\()?(.+?:\d+:\d+)/gm;
 
-/** The locations in a stack trace, innermost first. They have paths, also for ES modules. */
+/** Returns the locations in a stack trace, innermost first. File URLs are converted to paths. */
 export function parseStack(stack: string): readonly string[] {
   return [...stack.matchAll(framePattern)].map(([, location = '']) => toPath(location));
 }
 
 /**
- * The name of the function at a location of a stack trace, without its class. An anonymous function
- * has none, although V8 names the callback of a timer after the property that holds it.
+ * Returns the name of the function at a location of a stack trace, without its class. Returns
+ * undefined for an anonymous function, including a timer callback that V8 calls `_onTimeout` or
+ * `_onImmediate`.
  */
 export function functionAt(stack: string, location: string): string | undefined {
   const frame = stack.split('\n').find((line) => parseStack(line)[0] === location) ?? '';

@@ -12,7 +12,10 @@ import { type Activity, reportAbort, slots, type WatchdogData, yieldRemedy } fro
 
 const { counters, timeoutMs, parentFd, canInspect } = workerData as WatchdogData;
 const tickMs = 100;
-/** While the watched thread is blocked, every fifth tick asks whether it is only compiling. */
+/**
+ * While the watched thread is blocked, every fifth tick checks whether it is compiling TypeScript,
+ * which does not count as a hang.
+ */
 const ticksPerInspection = 5;
 /** The maximum factor by which the watchdog's timeout is extended on an overloaded machine. */
 const maxSlowdown = 3;
@@ -96,7 +99,8 @@ for (;;) {
   }
   previousHeartbeats = currentHeartbeats;
 
-  // One request to stop aborts blocked user code. Any other code takes two.
+  // The first stop request (Ctrl-C) aborts blocked user code. Blocked harness code is aborted only
+  // by a second request.
   const mustStop = stopRequests >= (isWatching ? 1 : 2);
   if (mustStop && sinceHeartbeat.ticks * tickMs >= graceMs) {
     await abort('interrupted', 'was interrupted while it blocked the event loop', yieldRemedy);

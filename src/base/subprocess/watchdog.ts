@@ -1,7 +1,7 @@
-// User code shares the harness's thread, so no timer or signal handler runs while it spins. A
-// second thread (watchdog-thread.ts) notices that, asks this one for its stack through the
-// inspector, and kills the process. Unwinding the stack instead would skip Node's own `finally`
-// blocks.
+// Detects endless loops in user code. That code shares the harness's thread, so no timer or signal
+// handler runs while it spins. A second thread (watchdog-thread.ts) notices the missing heartbeats,
+// reads the blocked thread's stack through the inspector, and kills the process. Terminating only
+// the running script would be unsafe, because that skips Node's own `finally` blocks.
 
 import { writeSync } from 'node:fs';
 import { url as debuggerUrl } from 'node:inspector';
@@ -183,7 +183,8 @@ function activity(): Activity {
   const userFrames = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));
   const node = nodeLocators.map((locate) => locate()).find((name) => name !== undefined);
   const projectFrame = userFrames.find((frame) => !frame.includes(normalize('/node_modules/')));
-  // A node may be inside the Raft library, where the innermost frames are often mere helpers.
+  // If a node is inside the Raft library, show several frames, because the innermost one is often
+  // just a helper.
   const isInLibrary = node !== undefined && userFrames.length === 0;
   const shown = isInLibrary ? frames.filter(isAbsolute).slice(0, maxLibraryFrames) : [userFrames[0], projectFrame];
   const location = [...new Set(shown)].filter((frame) => frame !== undefined).join(', called from ');
