@@ -9,8 +9,8 @@ type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReado
 export type ValueOf<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;
 
 /**
- * A field that the harness passes on as it got it, from the user's `status` function for example.
- * It is not validated: an odd value there must not make readers skip the whole event.
+ * The schema of a field that the harness records unchanged, such as a result of the user's `status`
+ * function. It accepts anything, so that an odd value does not make readers skip the whole event.
  */
 function asReported<T>() {
   return v.custom<T>(() => true);
@@ -64,12 +64,14 @@ export const shutdown = v.object({
   node: v.string(),
   /** The time since SIGTERM. */
   durationNs: v.number(),
-  /** Whether the program closed the clients' server after the signal. */
+  /** Whether the program closed the server on its client port after the signal. */
   closedServer: v.boolean(),
   wasKilled: v.boolean(),
-  /** If it was killed, what had kept it alive, such as `1 timer`. */
+  /** If the program had to be killed, the handles that had kept it alive, such as `1 timer`. */
   handles: strings,
-  /** When it had accepted each request that it left unanswered, relative to the signal. */
+  /**
+   * For each request that got no response, the time at which it was accepted, relative to SIGTERM.
+   */
   unansweredNs: v.array(v.number()),
 });
 export type ShutdownValue = ValueOf<typeof shutdown>;
@@ -80,11 +82,15 @@ export const nodeRole = v.object({
   role: v.picklist(['leader', 'follower', 'silent']),
   /** Null if the system has no terms. */
   term: asReported<number | null>(),
-  /** Present if Raft's invariants were checked in the responses. Null if the node reports none. */
+  /**
+   * Present only if the node's status was checked against Raft's invariants. Null if the node
+   * reports no commit index.
+   */
   commitIndex: v.optional(asReported<number | null>()),
 });
 export type NodeRole = ValueOf<typeof nodeRole>;
 
+/** The result of a hard case: a sequence of faults that aims at one difficult situation of Raft. */
 export const hardCase = v.object({
   /** Such as `lagging-candidate`. */
   name: v.string(),
@@ -94,7 +100,7 @@ export const hardCase = v.object({
   reached: v.boolean(),
   /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
   outcome: v.string(),
-  /** The names of its faults, in the order of their injection. None if it was never played. */
+  /** The names of the injected faults, in order. Empty if the case was never attempted. */
   faults: strings,
 });
 export type HardCaseValue = ValueOf<typeof hardCase>;
@@ -153,7 +159,10 @@ const unresponsiveNode = v.object({
 });
 export type UnresponsiveNode = ValueOf<typeof unresponsiveNode>;
 
-/** The optional collections of nodes are absent if they are empty. */
+/**
+ * The result of waiting for all nodes to serve clients again. The optional collections of nodes are
+ * absent if they are empty.
+ */
 export const recovery = v.object({
   timeoutMs: v.number(),
   recovered: v.boolean(),
@@ -186,7 +195,7 @@ export type RecoveryValue = ValueOf<typeof recovery>;
 const failingOperation = v.object({
   node: v.string(),
   f: v.string(),
-  /** Present if the failures all had this key, while operations on others were served. */
+  /** Present if only operations on this key failed, while other keys were served. */
   key: v.optional(v.string()),
   failed: v.number(),
   attempted: v.number(),
@@ -197,12 +206,17 @@ const failingOperation = v.object({
 /** A kind of operation that a node still failed when its time to recover was over. */
 export type FailingOperation = ValueOf<typeof failingOperation>;
 
+/** Describes final reads that never succeeded. */
 export const unread = v.object({
   durationNs: v.number(),
   /** Empty if the reads only ran out of time. */
   failing: v.array(failingOperation),
 });
 
+/**
+ * The result of the closing phase, in which the load resumes without faults until there is a
+ * *window*: a period in which no operation fails.
+ */
 export const closing = v.object({
   durationNs: v.number(),
   /** Empty if there was a window without failures, or the phase was cut short. */
@@ -213,7 +227,10 @@ export const closing = v.object({
       earlierFailures: v.number(),
       /** Whether failures made the load fall back to one operation at a time. */
       isReduced: v.boolean(),
-      /** The nodes that served nothing in the window, and the kinds that no longer succeeded. */
+      /**
+       * The nodes that served nothing in the window, and the kinds of operation that did not
+       * succeed in it.
+       */
       untestedNodes: strings,
       untestedKinds: strings,
     }),
@@ -272,7 +289,7 @@ export const replicasAtRest = v.object({
   timeoutMs: v.number(),
   /** The last applied index of each node. */
   indexes: v.record(v.string(), v.number()),
-  /** The nodes whose final state was compared with that of no other. */
+  /** The nodes whose final state could not be compared with any other node's. */
   uncompared: v.array(v.string()),
   /** Why digests are missing. */
   errors: v.array(v.string()),
@@ -305,7 +322,7 @@ export const nodeLogs = v.object({
   failing: v.array(logMatch),
   /** For each kind of anomaly, the number of further matching lines. */
   unlisted: numbersByName,
-  /** The first line of each kind that only sounds like a failure. */
+  /** The first line of each kind that looks like a failure, but does not make the run invalid. */
   suspicious: v.optional(v.array(logMatch)),
 });
 export type NodeLogsValue = ValueOf<typeof nodeLogs>;
@@ -315,30 +332,35 @@ export const nodeTraces = v.object({
   lines: v.number(),
   /** The nodes whose traces have gaps. Steps are not checked from a gap until the next restart. */
   incomplete: strings,
-  /** Only for traces that may be partial: the events that each rule lacked. */
+  /**
+   * For each rule, the events that it needs but that no trace had. Present only if the system need
+   * not trace every event.
+   */
   missingEvents: v.optional(v.record(v.string(), strings)),
   /** Why traces were unusable. */
   problems: v.optional(strings),
 });
 export type CheckedTraces = ValueOf<typeof nodeTraces>;
 
+/** A request or a cron job that did not finish. */
 export const hang = v.object({
   node: v.string(),
   /** Such as `POST /orders`. Absent for a cron job. */
   request: v.optional(v.string()),
-  /** How long before the event the work began. */
+  /** How long the request or job had been running when the event was recorded. */
   ageNs: v.number(),
   /** A half-open connection that may be the reason, such as `its connection to db:5432`. */
   halfOpen: v.optional(v.string()),
 });
 
+/** The result of waiting for each open watch or consumer to deliver a *marker*, a last write. */
 export const subscriptions = v.union([
   /** Why there was no marker to wait for. */
   v.object({ problem: v.string() }),
   v.object({
     outcome: convergenceOutcome,
     timeoutMs: v.number(),
-    /** How many delivered their markers, and how many reported an error instead. */
+    /** How many subscriptions delivered their markers, and how many ended with an error instead. */
     reached: v.number(),
     ended: v.number(),
     behind: v.array(v.object({ node: v.string(), description: v.string(), idleMs: v.number() })),

@@ -27,11 +27,14 @@ const eventSchemas = {
   reaction: v.object({ node: v.string(), kind: v.picklist(['elected', 'truncation', 'caught-up']) }),
   /** The commit index that each node last reported to `status`, at most twice a second. */
   'commit-indexes': v.record(v.string(), v.number()),
-  /** For the first time, `status` showed that field, a snapshot, or a catch-up by snapshot. */
+  /**
+   * For the first time in the run, a node's status had the field `snapshotIndex`, showed a
+   * snapshot, or showed that the node had caught up by installing a snapshot.
+   */
   reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
   /** Spans the faults that bring about one of Raft's hard cases. No two such spans overlap. */
   'hard-case': values.hardCase,
-  /** Until now, the harness has kept the clients from starting anything but a few reads. */
+  /** A pause in the load has just ended. During the pause, clients started only a few reads. */
   'load-pause': v.object({ durationNs: v.number() }),
   /** Spans about a second of real time, and has the machine's worst delays in it. */
   'machine-load': values.machineLoad,
@@ -57,23 +60,29 @@ const eventSchemas = {
   'commit-lag': values.commitLag,
   /** Two digests of the applied state differ at the same index. */
   divergence: values.divergence,
-  /** The comparison of the replicas at rest. */
+  /** The replicas' states were compared after the load had stopped. */
   replicas: values.replicasAtRest,
   /** Spans the system's `finalChecks`. */
   'final-checks': v.array(values.finalCheckOutcome),
   /** The end of the wait for open subscriptions to deliver a last write. */
   subscriptions: values.subscriptions,
-  /** Spans more load, until there is a window without failures. More final reads follow. */
+  /**
+   * Spans the closing phase, which resumes the load until a period passes without failures. More
+   * final reads follow.
+   */
   closing: values.closing,
   /** Spans the repetition of the operator's actions that had worked. More final reads follow. */
   'closing-actions': v.array(values.closingAction),
   /** Requests or cron jobs did not end, in a long wait after the final reads. */
   hangs: v.object({ waitedMs: v.number(), hangs: v.array(values.hang) }),
-  /** Spans the final SIGTERM. Names the nodes that TCP kept waiting when the grace period ended. */
+  /**
+   * Spans the final SIGTERM. Names the nodes that had a stalled TCP connection when the grace
+   * period ended.
+   */
   'final-shutdown': v.object({ withStalledConnection: v.array(v.string()) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
   'final-restart': v.array(v.string()),
-  /** In the final restart, these nodes lost their power after new writes, instead of a kill. */
+  /** The final restart cut these nodes' power right after new writes, instead of killing them. */
   'final-power-cut': v.array(v.string()),
   /** Warnings about what the run skipped, because the cluster lacks a feature or is stuck. */
   'not-tried': v.array(v.string()),

@@ -1,8 +1,10 @@
-// How a history records faults. A nemesis named `X` makes two calls for each: `start-X` injects it,
-// and `stop-X` heals it. All four operations have the fault's name in the field `fault`.
+// Defines how a history records faults. A nemesis named `X` makes two calls for each fault:
+// `start-X` injects it, and `stop-X` heals it. Both invocations and both completions have the
+// fault's name in the field `fault`.
 //
-// The first declares the fault's effects, and the two completions may add those that were observed.
-// Checks and reports go by these effects. The names of nemeses and all sentences are for people.
+// The invocation of `start-X` declares the fault's effects, and the completions may add effects
+// that were observed. Checks and reports rely only on these effects, never on a nemesis's name or a
+// description.
 
 import * as v from 'valibot';
 import { recordOf } from '../base/value-checks.ts';
@@ -19,21 +21,23 @@ const faultEffect = v.variant('kind', [
     links: v.array(v.object({ from: v.string(), to: v.string() })),
     shape: v.optional(v.string()),
   }),
-  /** The processes are stopped: until the fault is healed, or only for a restart. */
+  /**
+   * The processes are stopped until the fault is healed (`down`), or only briefly (`restarted`).
+   */
   v.object({ kind: v.picklist(['down', 'restarted']), nodes, by: v.picklist(['kill', 'term', 'power']) }),
   onNodes('paused'),
   /** All links of the nodes are slow or lossy, or break connections. */
   onNodes('degraded'),
   onNodes('slow-disk'),
-  /** The disks may fail calls or corrupt files. A node to which they do is also `damaged`. */
+  /** The disks may fail calls or corrupt files. If that happens, the node is also `damaged`. */
   onNodes('faulty-disk'),
-  /** Data may be corrupt, or may not have been written. That outlasts healing. */
+  /** Data may be corrupt or missing, even after the fault is healed. */
   onNodes('damaged'),
-  /** The clocks are wrong. An expiry time that they have stored outlasts healing. */
+  /** The clocks are wrong. Expiry times that the nodes store meanwhile stay wrong after healing. */
   onNodes('skewed'),
   /** The databases delay writes, which breaks nothing. */
   onNodes('delaying'),
-  /** The stubs respond with errors. */
+  /** The stubs, which stand in for outside services, respond with errors. */
   onNodes('failing'),
   /** The nodes get another role, address or version. */
   onNodes('reconfigured'),
@@ -52,7 +56,7 @@ interface FaultEvent {
   readonly fault: string;
 }
 
-/** Returns null unless the operation is one of the four of a fault. */
+/** Returns the fault and phase that an operation records, or null if it belongs to no fault. */
 export function faultEventOf({ process, type, f, value }: NewOperation): FaultEvent | null {
   const match = process === 'nemesis' ? /^(start|stop)-(.*)/.exec(f) : null;
   if (match === null) {

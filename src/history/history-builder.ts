@@ -185,7 +185,7 @@ export class HistoryBuilder {
       warnings.push(`${this.#file}: ${where}, which is ignored`);
     }
 
-    // In a file of completions only, none of them has lost its invocation.
+    // A file without any invocations records only completions by design, so restore their types.
     if (!this.#hasInvocations && this.#orphanTypes.size > 0) {
       for (const [operation, type] of this.#orphanTypes) {
         operation.type = type;

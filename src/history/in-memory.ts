@@ -1,9 +1,9 @@
-// Validates a history that a program passes to a checker, by the rules for files.
+// Validates a history that a program passes to a checker, by the same rules as a history file.
 //
-// Most such histories come from a parser, a run or `independently`, and are *numbered*: they
-// consist of valid `Operation`s, in order, with rising indices. These are passed on as they are,
-// because their units and keys must not be guessed a second time. `HistoryBuilder` reads or refuses
-// all others, as if each element were a line.
+// Most such histories come from a parser or a run, and are already *numbered*: they consist of
+// valid `Operation`s, in order, with rising indices. A numbered history is passed on unchanged,
+// because inferring its time unit and keys a second time could alter them. Any other history goes
+// through `HistoryBuilder`, with each element treated as a line of a file.
 
 import { UsageError } from '../base/errors.ts';
 import { foundText, isRecord, recordOf } from '../base/value-checks.ts';
@@ -34,7 +34,10 @@ export function validateHistory(history: HistoryInput): readonly Operation[] {
   return operations;
 }
 
-/** Like `validateHistory`, but does not collect an iterator of numbered operations. */
+/**
+ * Like `validateHistory`, but streams an iterator of numbered operations instead of loading it into
+ * memory.
+ */
 export function validateStream(history: HistoryInput): Iterable<Operation> {
   return Array.isArray(history) ? validateHistory(history) : streamNumbered(requireIterable(history));
 }

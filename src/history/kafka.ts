@@ -16,7 +16,7 @@ export function translateSeek(fields: Fields): Fields {
     return assign;
   }
 
-  // The keys of an empty map are nil in Clojure.
+  // The value may be nil, because that is what Clojure's `keys` returns for an empty map.
   const keys = fields['value'] ?? [];
   if (seeks !== true || !Array.isArray(keys)) {
     return fields;

@@ -1,6 +1,7 @@
-// The traits of a workload's operations, and the meaning of their completions for liveness. A run
-// records the workload's declaration in its history, so that the controller (`Run.traits`) and the
-// checkers (`traitsOf`) classify alike, and neither goes by an operation's name.
+// A workload declares *traits* for its operations, such as whether they write or may block. The
+// liveness checks use them to tell a failure from a normal refusal. A run records the traits in its
+// history, so that the controller and the checkers classify completions in the same way, and
+// neither guesses from an operation's name.
 
 import { type EventValue, isEventEnd } from './events.ts';
 import type { Operation } from './operation.ts';
@@ -8,20 +9,22 @@ import type { Operation } from './operation.ts';
 /** The properties of one kind of operation that the health checks need. */
 export interface OperationTraits {
   /**
-   * Whether it changes data. The default is `write`. The value of a `transaction` is a list of
-   * `[function, key, value]`, which only reads if every function is `r`.
+   * Whether the operation changes data. The default is `write`. The value of a `transaction` is a
+   * list of `[function, key, value]`; the transaction is read-only if every function is `r`.
    */
   readonly access?: 'read' | 'write' | 'transaction' | undefined;
   /**
-   * Whether it depends only on the state of one node or its client, such as a consumer's cursor. It
-   * does not follow `NotLeader`, and its success is no evidence that the cluster makes progress.
+   * Whether the operation depends only on the state of one node or its client, such as a consumer's
+   * cursor. Such an operation is not retried on another node after `NotLeader`, and its success
+   * does not show that the cluster makes progress.
    */
   readonly local?: boolean | undefined;
   /** Whether it may wait for another client, so that a timeout is no error. */
   readonly mayBlock?: boolean | undefined;
   /**
-   * With `mayBlock`, for an operation that locks its key: the operation that unlocks the key when
-   * called with the same value. Waiting for a free key then counts as a lack of progress.
+   * If this operation locks its key, the name of the operation that unlocks the key when called
+   * with the same value. Waiting for an unlocked key then counts as a lack of progress. Requires
+   * `mayBlock`.
    */
   readonly releasedBy?: string | undefined;
   /**
@@ -117,7 +120,7 @@ export class TraitTable {
 
 export const localRead: OperationTraits = { access: 'read', local: true };
 
-/** The meanings that the history format gives to names, for files that declare no traits. */
+/** The traits of the standard operation names, for histories that declare no traits. */
 export const importedTraits = new TraitTable({
   read: { access: 'read' },
   'read-end': { access: 'read' },
@@ -133,7 +136,10 @@ export const importedTraits = new TraitTable({
   events: localRead,
 });
 
-/** The traits that a history declares at its beginning, so a tail of it will not do. */
+/**
+ * Returns the traits that a history declares in its first event, or else `importedTraits`. Pass the
+ * whole history, not a slice.
+ */
 export function traitsOf(history: readonly Operation[]): TraitTable {
   const event = history.find((operation) => isEventEnd(operation, 'operation-traits'));
   return event === undefined ? importedTraits : TraitTable.fromEventValue(event.value);

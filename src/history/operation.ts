@@ -21,11 +21,14 @@ export interface OperationError {
   readonly status?: number | undefined;
   /** The request that got this status, such as `POST /orders`. */
   readonly request?: string | undefined;
-  /** Set if the operation was refused, but one of its earlier requests may have taken effect. */
+  /**
+   * Set if the client threw `Refused` after an earlier request of the same operation may have taken
+   * effect. The outcome is then `info` instead of `fail`.
+   */
   readonly refused?: true | undefined;
   /**
-   * Set if the request lost a keep-alive connection that had been idle. A server may close one just
-   * as a request is on its way, so that is no error of the server.
+   * Set if the request failed on a keep-alive connection that had been idle. A correct server may
+   * close such a connection just as a request is on its way.
    */
   readonly idleConnection?: true | undefined;
 }
@@ -110,7 +113,10 @@ export interface DeliveriesValue {
   readonly boot: number;
   readonly from: number;
   readonly messages: readonly string[];
-  /** The last position in the node's snapshot. It does not excuse the node from any delivery. */
+  /**
+   * The position of the last message in the node's snapshot. The checker still expects the node to
+   * deliver the messages up to there.
+   */
   readonly snapshot?: number;
 }
 

@@ -26,7 +26,7 @@ export class FileSource {
   *chunks(): Generator<Uint8Array, undefined> {
     if (this.#decompressedFd === null && this.#isGzip()) {
       for (const _ of this.#unreadChunks()) {
-        // Reading completes the copy of a pipe.
+        // Read a pipe to its end, so that its temporary copy is complete.
       }
       this.#decompressedFd = withReadError(this.path, createAnonymousFile);
       gunzip(this.path, this.#spoolFd ?? this.#fd, this.#decompressedFd);
@@ -43,7 +43,7 @@ export class FileSource {
     }
   }
 
-  /** Goes by the first two bytes, because a pipe has no extension. */
+  /** Checks for gzip's two magic bytes, because a pipe has no file extension. */
   #isGzip(): boolean {
     const head: number[] = [];
     for (const chunk of this.#rawChunks()) {
@@ -55,14 +55,18 @@ export class FileSource {
     return head[0] === 0x1f && head[1] === 0x8b;
   }
 
-  /** For a pipe, the copy of what has been read comes first. */
+  /**
+   * Yields the bytes without decompressing them. For a pipe, replays the temporary copy and then
+   * reads on.
+   */
   *#rawChunks(): Generator<Uint8Array, undefined> {
     yield* this.#read(this.#spoolFd ?? this.#fd, 'file');
     yield* this.#unreadChunks();
   }
 
   /**
-   * Yields and copies what a pipe has not delivered yet. A regular file has nothing of the kind.
+   * Yields the rest of a pipe, and appends it to the temporary copy. Yields nothing for a regular
+   * file.
    */
   *#unreadChunks(): Generator<Uint8Array, undefined> {
     if (this.#spoolFd === null) {

@@ -152,7 +152,8 @@ function groupByProcess(events: readonly Event[]): Map<Operation['process'], Eve
  * numbers its events in order and stores the numbers in `sequence`.
  */
 function sequenceEvents(events: readonly Event[]): void {
-  // The events of call records come paired. The others must be paired here.
+  // If the file has one record for a whole call, its two events are already paired. Pair the
+  // others.
   const pairedCompletions = events.filter(({ invocation }) => invocation !== null);
   const calls = pairedCompletions.map((completion): Call => [completion.invocation!, completion]);
   const pairedEvents = new Set(calls.flat());

@@ -84,8 +84,8 @@ export class Timescale {
     const epoch = epochUnits.find(
       ({ from, to, allowsIntegers }) => first >= from && first < to && (allowsIntegers || hasFractions),
     );
-    // Unix times and negative times count from the first one. Others are already relative to a
-    // start.
+    // Unix times and negative times are measured from the first timestamp. Other times are already
+    // relative to the start of the test.
     this.#originInFile = epoch !== undefined || first < 0 ? first : 0;
     this.#nsPerUnit = epoch?.nsPerUnit ?? (hasFractions ? 1e9 : 1);
     this.#allowsFractions = hasFractions || epoch !== undefined;

@@ -1,7 +1,8 @@
-// An unknown field may be a known one under another name, and ignoring it would give a wrong
-// verdict: with its result in `output`, a read seems to have found nothing, and with their keys in
-// `register`, all calls seem to use one key. So a file with unknown fields is refused until the
-// user renames or drops them. Only Jepsen's EDN may have annotations, where they can hide nothing.
+// Finds the unknown fields of a history file. An unknown field may be a known one under another
+// name, so ignoring it could give a wrong verdict. For example, a read whose result is in `output`
+// would seem to have found nothing. Such a file is therefore refused until the user renames or
+// drops the fields. The exception is Jepsen's EDN, whose extra fields (*annotations*) are ignored
+// if they cannot hold a key or a result.
 
 import { type Fields, isRecord } from '../base/value-checks.ts';
 import { hasOnlyPendingReads, isMissing, knownFields } from './fields.ts';
@@ -44,7 +45,10 @@ const jepsenAnnotations: readonly string[] = [
   'rebalance-log',
 ];
 
-/** Operations whose `value` may only repeat the argument, although they have a result. */
+/**
+ * These operations have a result, but a completion's `value` may just repeat the argument. An
+ * unknown field could then hold the result.
+ */
 const functionsWithResult: readonly unknown[] = ['cas', 'contains', 'remove', 'increment', 'decrement'];
 
 /**

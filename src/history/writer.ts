@@ -21,7 +21,10 @@ export class HistoryWriter {
   readonly #written: Operation[] = [];
   #time = 0;
 
-  /** `startNs` is the run's start time according to `clock`. `redact` applies to the sink. */
+  /**
+   * `startNs` is the run's start time according to `clock`. `redact` removes secrets from each
+   * operation before it goes to the sink.
+   */
   constructor(sink: HistorySink, clock: Clock, startNs: number, redact = (operation: Operation) => operation) {
     this.#redact = redact;
     this.#sink = sink;
@@ -34,7 +37,7 @@ export class HistoryWriter {
     return this.#operations;
   }
 
-  /** The operations as the sink got them. Only these may be shown or stored. */
+  /** The redacted operations, as written to the sink. Only these may be shown or stored. */
   get written(): readonly Operation[] {
     return this.#written;
   }

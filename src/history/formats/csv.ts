@@ -26,12 +26,14 @@ export class CsvParser {
         // The first separator in the file is the header's.
         delimiter: /[,;\t]/.exec(String(this.#chunks[0]))?.[0] ?? ',',
         record_delimiter: ['\r\n', '\n'],
-        // A column needs a name for `--rename` to drop it. The index of pandas has none.
+        // Name any unnamed column, such as the index that pandas writes, so that `--rename` can
+        // drop it.
         columns: (header: string[]) => header.map((name, index) => name.trim() || `column${index + 1}`),
         skip_empty_lines: true,
         // Tables with tabs often have JSON in cells that are not quoted.
         relax_quotes: true,
-        // A line of spaces has too few cells, but is no error. Other such lines are refused below.
+        // Tolerate lines that have only spaces. `on_record` rejects any other line with too few
+        // cells.
         relax_column_count_less: true,
         skip_records_with_empty_values: true,
         on_record: (row, { lines, error }) => {

@@ -13,7 +13,8 @@ export const historyFormats = ['jsonl', 'json', 'edn', 'txt', 'porcupine', 'csv'
 export type HistoryFormat = (typeof historyFormats)[number];
 
 /**
- * Such as `INFO jepsen.util - 0 :invoke ...` in Porcupine's tests. Newer logs have `:` for ` -`.
+ * Matches a line of Jepsen's log, such as `INFO jepsen.util - 0 :invoke ...` in Porcupine's tests.
+ * Newer logs have `:` instead of ` -`.
  */
 const jepsenLogLine = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m;
 /** Such as `0 :invoke :read nil`. */
