@@ -2,10 +2,12 @@ import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
 import type { TestedNode } from './tested-node.ts';
 
 /**
- * Something that an operator does to one node, such as a compaction. It resolves when it is done,
- * and has 10 seconds, or `failoverMs` if that is longer. It must be safe at any time and on any
- * node, but may reject, as on a follower. A run warns of an action that never succeeds. One
- * that has worked must work again after the faults, or throw `new Refused(reason, 'declined')`.
+ * Something that an operator does to one node, such as a compaction. The function resolves when the
+ * action is done. Its time limit is 10 seconds, or `failoverMs` if that is longer. It must be safe
+ * at any time and on any node, but may reject, for example on a follower.
+ *
+ * A run warns about an action that never succeeds. An action that has succeeded once must succeed
+ * again after the faults are healed, or throw `new Refused(reason, 'declined')`.
  */
 export type Action<Options extends string = string> = (
   node: TestedNode,
@@ -17,7 +19,8 @@ export type Action<Options extends string = string> = (
  * nemesis `action` runs and interrupts with faults.
  */
 export interface Actions<Options extends string = string> extends ClusterChanges<Options> {
-  // `CallableFunction` admits the other signatures, and leaves the parameters' types to `Action`.
+  // `CallableFunction` allows the signatures of `ClusterChanges`, while TypeScript still infers the
+  // parameter types of other actions from `Action`.
   readonly [name: string]: Action<Options> | CallableFunction | undefined;
 }
 
@@ -34,16 +37,18 @@ export interface ClusterChanges<Options extends string = string> {
     cluster: ClusterInfo<Options>,
   ) => Promise<unknown>;
   /**
-   * Removes `member` through `node`, which is the leader if `status` shows one. With this action,
-   * `membership` replaces nodes: it removes one, wipes its disk, calls `addMember`, and starts it
-   * with `joins`. The member may be running or down. Each call has 3 seconds, and calls are
-   * repeated, so it must also resolve if the member is gone already. It must not resolve before
-   * the removal is committed.
+   * Removes `member` by a request to `node`, which is the leader if `status` shows one. With this
+   * action, the `membership` nemesis replaces nodes: it removes a member, wipes its disk, calls
+   * `addMember`, and starts the member with `NodeDescriptor.joins` set.
+   *
+   * The member may be running or down. Each call has 3 seconds and may be retried, so the function
+   * must also resolve if the member is already gone. It must not resolve before the removal is
+   * committed.
    */
   readonly removeMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
   /**
-   * Adds a wiped `member`, which starts afterwards. It is repeated like `removeMember`, so it must
-   * also resolve if an earlier call has added it. Omit it if new nodes join by themselves.
+   * Adds a wiped `member`, which starts afterwards. Calls may be retried, so the function must also
+   * resolve if the member has already been added. Omit this action if new nodes join by themselves.
    */
   readonly addMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
   readonly transferLeadership?: (

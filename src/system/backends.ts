@@ -1,4 +1,4 @@
-// Which backends can run a system.
+// Decides which backends can run a system.
 
 import type { SystemDefinition } from './definition.ts';
 import { dependenciesOf } from './dependencies.ts';

@@ -7,7 +7,10 @@ import type { ClusterInfo } from './cluster-info.ts';
 import type { ClientFactory } from './definition.ts';
 import { clientExitedCode, NotLeader, Refused, startingClients, type TestedNode } from './tested-node.ts';
 
-/** The results of `clientProgram`, whose real processes cannot reach simulated nodes. */
+/**
+ * The client factories that `clientProgram` has created. They start real processes, so they cannot
+ * be used in a simulation.
+ */
 export const clientPrograms = new WeakSet<ClientFactory<object>>();
 
 /**

@@ -1,4 +1,4 @@
-// What a system's functions are told about the cluster of a run.
+// The description of a run's cluster that the harness passes to a system's functions.
 
 /** A node before it starts. */
 export interface NodeDescriptor {
@@ -9,14 +9,14 @@ export interface NodeDescriptor {
    */
   readonly host: string;
   /**
-   * Only for a simulated `program`, whose `host` is a DNS name that follows the node: the node's
-   * current address on the simulated network. It changes with `restart:addresses=new`, and may be
-   * one that another node had before.
+   * The node's current IP address on the simulated network. It is set only for a simulated
+   * `program`, whose `host` is a DNS name. The nemesis `restart:addresses=new` changes it, possibly
+   * to an address that another node had before.
    */
   readonly address?: string;
   /**
-   * True in `command`, `environment` and `files` once the node has been wiped (see `removeMember`).
-   * It must then join the running cluster, and not found a new one.
+   * Tells `command`, `environment` and `files` that the node has been wiped (see `removeMember`).
+   * The node must then join the running cluster instead of bootstrapping a new one.
    */
   readonly joins?: boolean;
 }

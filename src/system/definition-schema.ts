@@ -134,7 +134,7 @@ function allowsItsDefault(declared: unknown): boolean {
   return values === undefined || values.includes(defaultValue);
 }
 
-// A name is part of a nemesis's options, so it must not have their separators.
+// An action's name appears in a nemesis's options, so it must not contain separators such as `:`.
 const actionName = stringMatching(/^[a-z][\w-]*$/i, 'a name of letters, digits and hyphens');
 const actions = dictionary(v.optional(aFunction), 'an object of functions', actionName);
 

@@ -1,4 +1,4 @@
-// What users write to describe a system under test. The comments on the types are the API
+// The types with which users describe a system under test. Their comments are the API
 // reference. A system consists of these programs:
 //
 // - Nodes all run the same program, and serve clients.
@@ -30,8 +30,9 @@ export interface SystemDefinition<Options extends string = string> {
   readonly name: string;
   /**
    * The nodes of a `replicated` system keep copies of its data, and may fail or drop requests
-   * without a fault, as in an election. A `service` must answer every request, and each of its
-   * errors needs an explanation. Defaults to `replicated` if there is a `status`, else `service`.
+   * without a fault, as in an election. A `service` must respond to every request, and an error
+   * that no fault explains is an anomaly. Defaults to `replicated` if there is a `status` or
+   * `raftLibrary`, and otherwise to `service`.
    */
   readonly kind?: 'replicated' | 'service';
   /**
@@ -50,11 +51,12 @@ export interface SystemDefinition<Options extends string = string> {
    * program may be JavaScript or TypeScript, and runs unmodified. In Docker, it runs in an image
    * built from its package unless `image` is set.
    *
-   * It runs in the folder of its `package.json`. The image has a copy of that folder with
-   * `node_modules`, and of its `dependencies` in folders above, without `.git`, `runs` and the
-   * paths in `.dockerignore`. Its Node.js has this machine's major version, unless
-   * `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed. If one of the
-   * `dependencies` has none that loads there, as on macOS, the run is refused: use a Dockerfile.
+   * The program runs in the folder of its `package.json`. The image has a copy of that folder,
+   * including `node_modules` and any npm dependencies installed in folders above. It omits `.git`,
+   * `runs` and the paths in `.dockerignore`. The image has this machine's major version of Node.js,
+   * unless `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed. If an
+   * npm dependency's add-on cannot load in the image, as when it was built for macOS, the run is
+   * refused: use a Dockerfile.
    *
    * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It
    * rejects variables that Node.js reads at startup, except for `--import` and `--require` in
@@ -135,9 +137,9 @@ export interface SystemDefinition<Options extends string = string> {
   readonly addOns?: readonly string[];
   /**
    * Commands, such as `ffmpeg`, that the system's programs run but do not need. In a simulation
-   * they fail as if they were not installed, like probes such as `git --version`. Any other child
-   * process ends a simulation with the UsageError `not-simulated`. Docker runs those that the image
-   * has.
+   * they fail as if they were not installed, as version checks such as `git --version` always do.
+   * Any other child process ends a simulation with the UsageError `not-simulated`. In Docker, this
+   * list has no effect.
    */
   readonly optionalCommands?: readonly string[];
 
@@ -205,11 +207,12 @@ export interface SystemDefinition<Options extends string = string> {
     options: Readonly<Record<Options, string>>,
   ) => Readonly<Record<string, string | readonly string[]>>;
   /**
-   * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is
-   * given. A name such as `kill` covers all its faults, including the kill of all nodes at once;
-   * `kill:target=one` covers only those. Defaults to `partition`, `kill`, `pause` and what
-   * `actions` allows; in a swarm, to every nemesis that the system supports. List the most
-   * important first, because a short run of a replicated system has no time for all.
+   * The nemeses that the system is expected to survive. A run uses no others unless `--nemesis` is
+   * given. A name such as `kill` covers all faults of that nemesis, including the kill of all nodes
+   * at once; `kill:target=one` covers only kills of one node. The default is `partition`, `kill`,
+   * `pause` and the nemeses that `actions` enables. In a swarm, it is every nemesis that the system
+   * supports. List the most important first, because a short run of a replicated system has no time
+   * for all.
    */
   readonly survives?: readonly string[] | ((options: Readonly<Record<Options, string>>) => readonly string[]);
   /** More scenarios for swarms. One with the name of a built-in scenario replaces it. */
@@ -224,9 +227,11 @@ export interface SystemDefinition<Options extends string = string> {
   readonly failoverMs?: number;
   /**
    * How long final reads that miss data are retried while the replicas make no progress, in
-   * milliseconds. Defaults to 120,000, or to 30,000 if the system is linearizable, but at least to
-   * the recovery timeout. Final checks always get the longer default, and commit indexes the
-   * shorter. In a simulation of a system with dependencies, the longer default is 20 minutes.
+   * milliseconds. It also limits the waits for `finalChecks` and for lagging commit indexes.
+   *
+   * The default is 30,000 for commit indexes and for the reads of a linearizable system. For other
+   * reads and for `finalChecks` it is 120,000, or 20 minutes in a simulation of a system with
+   * dependencies. The default is never less than the recovery timeout.
    */
   readonly convergenceMs?: number;
 
@@ -264,8 +269,8 @@ export interface Dependency
   /**
    * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target
    * the dependency itself. Defaults to none, in which case faults only cut, slow or disrupt its
-   * connections. A worker defaults to all that affect a machine. `restart` means that it keeps its
-   * data through SIGTERM.
+   * connections. For a worker, the default is `kill`, `pause`, `power`, `restart`, `clock` and
+   * `disk`. Listing `restart` claims that the dependency keeps its data through SIGTERM.
    */
   readonly survives?: readonly string[];
   /**
@@ -275,8 +280,8 @@ export interface Dependency
    */
   readonly optional?: boolean;
   /**
-   * Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits`
-   * resets the connection instead, in simulations.
+   * Whether a response of this dependency acknowledges a commit. In simulations,
+   * `network:fault=drop-commits` resets the connection instead of delivering such a response.
    */
   readonly acknowledgesCommit?: (response: Uint8Array) => boolean;
   /**
@@ -302,8 +307,8 @@ export interface PrepareRequest {
   /** The folder of the system's module. */
   readonly folder: string;
   /**
-   * The system's `environment` for its first node. It is the same for every seed and backend: hosts
-   * are names.
+   * The system's `environment` for its first node. It has node names in place of addresses, so it
+   * is the same for every seed and backend.
    */
   readonly environment: Readonly<Record<string, string>>;
 }
@@ -339,17 +344,18 @@ export type ClientFactory<Client, Options extends string = string> = (
 ) => Client | Promise<Client>;
 
 /**
- * The faults, load and options of some runs of a swarm. The user's own options take precedence. A
- * replicated system needs three nodes for it.
+ * The faults, load and options for a share of a swarm's runs. The user's own options take
+ * precedence. For a replicated system, the scenario applies only with at least three nodes.
  */
 export interface ScenarioDefinition {
   readonly name: string;
-  /** The number of its runs for each run of the scenario `calm`. Zero turns it off. */
+  /** How often the scenario runs, relative to the built-in scenario `calm`. Zero turns it off. */
   readonly weight: number;
   /**
-   * Each run gets one nemesis from each list, such as `[['kill', 'pause'], ['transfer']]`. Those
-   * without `at` or `every` are dense. The system must survive them, whatever `survives` says.
-   * Omit this to change only the weight of the built-in scenario of this name.
+   * Each run gets one nemesis from each list, such as `[['kill', 'pause'], ['transfer']]`. A
+   * nemesis without `at` or `every` gets `every=dense`, which injects faults in quick succession.
+   * The system must survive them, whatever `survives` says. Omit this field to change only the
+   * weight of the built-in scenario of the same name.
    */
   readonly faults?: readonly (readonly string[])[];
   /** Values for the system's own options. */

@@ -1,4 +1,6 @@
-// Queries on the programs of a system other than its nodes: databases, workers and stubs.
+// Answers questions about a system's dependencies, the programs other than its nodes. They include
+// databases, *workers* (background programs that are themselves under test) and *stubs* (stand-ins
+// for outside services).
 
 import { isTexts } from '../base/value-checks.ts';
 import type { Dependency, SystemDefinition } from './definition.ts';
@@ -56,7 +58,7 @@ function instancesOf([name, dependency]: [string, Dependency]): readonly (readon
     return [[name, dependency]];
   }
   const { instances = 1, survives = workerFaults, port, ready } = dependency;
-  // Without a port there is nothing to wait for, unless the user says what.
+  // A worker without a port is ready at once, unless it defines `ready.node`.
   const readiness = port === undefined ? { ready: { node: async () => {}, ...ready } } : {};
   const instance = { ...dependency, ...readiness, survives, instances: 1 };
   if (instances === 1) {

@@ -1,3 +1,5 @@
+// The types with which a system's observer explains an anomaly, for the report's sequence diagram.
+
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
@@ -31,13 +33,16 @@ export interface Stall {
   readonly untilNs: number;
   /** The nodes that served clients, but lacked data. */
   readonly lagging: readonly string[];
-  /** The nodes that a fault excuses. */
+  /** The nodes that were not expected to make progress, because a fault affected them. */
   readonly faulted: readonly string[];
 }
 
 /** The reason for a stall: a sentence without a full stop, and the nodes that it is about. */
 export interface StallCause extends Pick<ExplanationStep, 'nodes' | 'text'> {
-  /** Whether crashes and the clients' errors would add nothing. */
+  /**
+   * Whether this is the whole explanation, so that the report need not add crashes or client
+   * errors.
+   */
   readonly isConclusive?: boolean;
 }
 

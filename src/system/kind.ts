@@ -3,7 +3,10 @@ import type { SystemDefinition } from './definition.ts';
 export const systemKinds = ['replicated', 'service'] as const;
 export type SystemKind = (typeof systemKinds)[number];
 
-/** A service gets more checks, so it is the default for a system that reports no leader. */
+/**
+ * Returns the declared kind. The default is `replicated` for a system that reports its leader, and
+ * otherwise `service`, which gets more checks.
+ */
 export function kindOf({
   kind,
   status,
@@ -12,7 +15,10 @@ export function kindOf({
   return kind ?? ((status ?? raftLibrary) === undefined ? 'service' : 'replicated');
 }
 
-/** Either kind lacks some tests of the other, so a default is marked as one. */
+/**
+ * Formats the kind for output. A kind that the user did not declare is marked as a default, because
+ * the kind decides which checks apply.
+ */
 export function describeKind(system: Pick<SystemDefinition, 'kind' | 'status'>): string {
   return system.kind ?? `${kindOf(system)} (default \`kind\`)`;
 }

@@ -9,7 +9,9 @@ import type { ServerLog } from './server-log.ts';
 import type { SimulatedMachine, TraceWriter } from './simulated-machine.ts';
 
 export interface HookedMachine extends SimulatedMachine {
-  /** The result of the dependency's `chooseServer` for this run. */
+  /**
+   * Which kind of server simulates this dependency in this run (`HookedDependency.chooseServer`).
+   */
   readonly serverKind?: string | undefined;
   /**
    * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each
@@ -29,6 +31,7 @@ export interface HookedMachine extends SimulatedMachine {
   readonly warn: (message: string) => void;
   /** Stores the hashes of a database's initial data with the run. */
   readonly recordDump?: ((digests: DumpDigests) => void) | undefined;
+  /** Collects the features that programs use but that cannot be simulated. */
   readonly obstacles: Obstacles;
   /** Like the machine's `exit`, but also says where in the user's code the process ended. */
   readonly exitAt?: ((error: Error, origin: CrashOrigin) => void) | undefined;
@@ -51,14 +54,14 @@ export interface HookedMachine extends SimulatedMachine {
    */
   readonly nodeObserver: unknown;
   /**
-   * Returns the delay that the nemesis `late-writes` gives a write, or null if there is none. A
-   * database that lists this nemesis in `survives` calls it for each write, with the points at
-   * which that can wait.
+   * Returns the delay that the nemesis `late-writes` gives the next write, or null if there is
+   * none. A database that supports this nemesis calls it for each write. `points` lists where the
+   * write can be delayed.
    */
   readonly nextWriteDelay?: ((points: readonly WriteDelay['before'][]) => WriteDelay | null) | undefined;
   /**
-   * Only for a stub: returns the status with which the nemesis `http-errors` fails a request at
-   * this point, or null.
+   * Returns the error status that the nemesis `http-errors` injects `before` or `after` a request
+   * is handled, or null for no error. Only the stub of an outside service has this hook.
    */
   readonly nextHttpError?: ((when: 'before' | 'after') => number | null) | undefined;
 }
@@ -74,8 +77,9 @@ interface HookedTraceWriter extends TraceWriter {
 }
 
 /**
- * The hashes of the data that a command has produced outside the simulation, and of the project's
- * files at that time. The same files need not give the same data.
+ * The hashes of a database's initial `data`, which a migration command has produced outside the
+ * simulation, and of the `project`'s files at that time. Both are needed, because the same files
+ * may produce different data.
  */
 export interface DumpDigests {
   readonly project: string;

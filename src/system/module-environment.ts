@@ -71,7 +71,7 @@ type Trap = (...args: never[]) => unknown;
  */
 export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const isUserVariable = (name: string, trap: Trap): boolean => {
-    // A separate target holds what its users have assigned, which is no input of the run.
+    // A variable that the code has assigned itself is in `target`, and is not an input of the run.
     if (target !== realEnv) {
       return !(name in target);
     }
@@ -124,9 +124,10 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
 }
 
 /**
- * Notes the secrets among the variables that user code has read. The configuration file and child
- * processes may use others. Those count only if their name leaves no doubt, so that a stored
- * history does not depend on a machine's unrelated variables.
+ * Registers secret environment variables for redaction. It considers every variable that user code
+ * has read. The configuration file and child processes may use further variables, which are
+ * considered only if their names clearly mark them as secrets. Otherwise a stored history would
+ * depend on a machine's unrelated variables.
  */
 export function noteEnvironment(declared: readonly string[]): void {
   const isCertain = (name: string): boolean =>

@@ -14,7 +14,10 @@ export interface NodeStatus {
    * `no-recovery` anomaly uses this to explain why.
    */
   readonly lastIndex?: number;
-  /** The index of the last committed log entry. A node that stays behind is `not-converged`. */
+  /**
+   * The index of the last committed log entry. A node that stays behind the others causes the
+   * anomaly `not-converged`.
+   */
   readonly commitIndex?: number;
   /**
    * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In
@@ -23,9 +26,10 @@ export interface NodeStatus {
    */
   readonly snapshotIndex?: number;
   /**
-   * A digest of what the node has applied. Different digests at the same index are `diverged`, and
-   * so are nodes that stay at different indexes at rest. `status` is called many times a second, so
-   * give a function if the digest is costly: under load, that is called at most once a second.
+   * A digest of the state that the node has applied. The anomaly `diverged` is reported if two
+   * nodes have different digests at the same index, or stay at different indexes after the load has
+   * stopped. `status` is called many times a second, so give a function if the digest is costly:
+   * under load, the function is called at most once a second.
    */
   readonly applied?: AppliedState | (() => Promise<AppliedState>);
   /** On a leader, the index of the last log entry that each other member has acknowledged. */
@@ -41,13 +45,16 @@ export interface NodeStatus {
    * fault took effect.
    */
   readonly wallMs?: number;
-  /** Nodes that have committed the same log must agree on this. A follower may leave it out. */
+  /**
+   * The cluster's members according to this node. Nodes that have committed the same log must agree
+   * on them. A follower may omit this field.
+   */
   readonly members?: readonly SystemMember[];
   /** Whether the member list is committed. Defaults to true. */
   readonly membersCommitted?: boolean;
 }
 
-/** Both fields must be read at the same moment, from state that is committed. */
+/** A node's applied state. Both fields must be read at the same moment, from committed state. */
 export interface AppliedState {
   /** How far the node has come, in a unit that all nodes share: a log index, or a revision. */
   readonly index: number;

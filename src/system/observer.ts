@@ -16,14 +16,14 @@ export interface SystemObserver {
   /** Reads the nodes' `trace.jsonl` files after a run. */
   readonly traces?: TraceObserver;
   /**
-   * Says that the nodes' own program writes `/data/trace.jsonl`, in simulations too. `clock` is the
-   * one that it reads for the times, and `when` says with which options it writes. Without
-   * `traces`, the lines are Raft's, as with `raftTraces`.
+   * Declares that the nodes' own program writes `/data/trace.jsonl`, in simulations too. `clock`
+   * names the source of the timestamps. `when` returns whether the program writes a trace with the
+   * given options. Unless `traces` is set, the file must have the format of `raftTraces`.
    */
   readonly traceFile?: {
     readonly clock: 'wall' | 'monotonic';
     readonly when?: ((options: SystemOptions) => boolean) | undefined;
-    /** `raftLibrary` sets this, because its traces have every event. */
+    /** Declares that the traces record every kind of event. `raftLibrary` sets this. */
     readonly isComplete?: true;
   };
 }
@@ -250,7 +250,7 @@ export interface TraceChecker {
   markGap(node: string, isOmitted: boolean): void;
   /** The names of the nodes whose traces have gaps. */
   readonly incompleteNodes: Iterable<string>;
-  /** The mistake in each node's trace, such as `has a line without a time`. */
+  /** For each node whose trace is unusable, the reason, such as `has a line without a time`. */
   readonly problems?: ReadonlyMap<string, string>;
   /** For each rule, the events that it needs and that no trace had. */
   missingEvents?(): ReadonlyMap<ProtocolRule, readonly string[]>;
@@ -276,7 +276,10 @@ export interface TraceExplainer {
    * `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
    */
   describeConflict(operation: Pair): string;
-  /** Says why the `stall` of the focus lasted, after all events. Null if the traces do not tell. */
+  /**
+   * Explains the lack of progress in `AnomalyFocus.stall`. Called after the last event. Returns
+   * null if the traces show no cause.
+   */
   describeStall?(): StallCause | null;
   /** Called when the power returns to a node. */
   addPowerLoss?(node: string): void;

@@ -1,16 +1,17 @@
 import { ChaosError, UsageError } from '../base/errors.ts';
 import { getOrCreate } from '../base/multimap.ts';
 
-/** Something that is not simulated. The message says what and where, and identifies it. */
+/**
+ * An obstacle is something that a program uses but that cannot be simulated, such as a child
+ * process. `message` says what it is and where it is used. Obstacles with the same message count as
+ * one.
+ */
 interface Obstacle {
   readonly message: string;
   readonly remedy?: string | undefined;
 }
 
-/**
- * Everything that keeps the programs of one run from being simulated. The run ends with one error
- * that lists it all.
- */
+/** Collects the obstacles of all programs in a run, so that a single error can list them all. */
 export class Obstacles {
   readonly #found = new Map<string, { readonly remedy: string; readonly nodes: Set<string> }>();
   readonly #suspects = new Map<string, Obstacle>();
@@ -28,7 +29,7 @@ export class Obstacles {
     return this.#found.has(message);
   }
 
-  /** Returns false if this node has reported the obstacle before. */
+  /** Records an obstacle. Returns false if this node has reported it before. */
   add(node: string, { message, remedy = 'Turn off what needs it, or use --backend docker.' }: Obstacle): boolean {
     const { nodes } = getOrCreate(this.#found, message, () => ({ remedy, nodes: new Set<string>() }));
     const isNew = !nodes.has(node);
@@ -37,7 +38,10 @@ export class Obstacles {
     return isNew;
   }
 
-  /** Notes a refusal that a program may survive. It is listed only if the system does not start. */
+  /**
+   * Records a *suspect*: an obstacle that the program may be able to do without. Suspects are
+   * reported only if the system fails to start.
+   */
   suspect(obstacle: Obstacle): void {
     this.#suspects.set(obstacle.message, obstacle);
   }

@@ -48,7 +48,10 @@ export async function probedStatus(probe: Pick<TestedNode, 'get'>): Promise<Node
 
 type AddressOf = (member: NodeDescriptor) => string;
 
-/** `post` sends a request to a node's probe, and `addressesAt` says where its peers listen. */
+/**
+ * Returns the operator's actions that a probe can perform. `post` sends a request to a node's
+ * probe. `addressesAt` returns a lookup for the members' Raft addresses, as that node knows them.
+ */
 export function probedActions(
   post: (node: TestedNode, path: string, body: unknown) => Promise<unknown>,
   addressesAt: (node: TestedNode) => AddressOf | Promise<AddressOf>,
@@ -56,7 +59,8 @@ export function probedActions(
   return {
     changeMembers: async (node, { voters, learners }) => {
       const found = addressesAt(node);
-      // A simulation of the built-in node advances its clock without waiting for a plain promise.
+      // Avoid a needless `await`: a simulation of the built-in node could advance its clock
+      // meanwhile.
       const addressOf = typeof found === 'function' ? found : await found;
       const byName = (members: readonly NodeDescriptor[]) =>
         Object.fromEntries(members.map((member) => [member.name, addressOf(member)]));

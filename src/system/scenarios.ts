@@ -1,5 +1,5 @@
-// Reads the two fields of a definition from which a run's default faults follow. Each may be a
-// function of the system's options, whose result is validated here.
+// Reads a definition's `survives` and `scenarios`, which decide a run's default faults. Each field
+// may be a function of the system's options; the function's result is validated here.
 
 import type * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
@@ -13,7 +13,7 @@ export function listedFaults({ survives }: SystemDefinition, options: SystemOpti
   return typeof survives === 'function' ? validated('survives', stringArray, survives(options)) : survives;
 }
 
-/** Whether `survives` permits every fault of a nemesis, as an absent list does. */
+/** Whether `survives` lists the nemesis without restricting its options, or is not set at all. */
 export function maySurvive(system: SystemDefinition, options: SystemOptions, nemesis: string): boolean {
   return listedFaults(system, options)?.includes(nemesis) ?? true;
 }

@@ -1,13 +1,13 @@
 import type { ServerError } from '../checker/health/failed-requests.ts';
 
 /**
- * The log of the HTTP servers of one simulated process. The process writes it, and its machine
- * reads it, also after the exit. Times are true ones, even if the node's clock is skewed.
+ * Records the errors and pending requests of one simulated process's HTTP servers. The harness
+ * reads this log, even after the process has exited. Clock faults do not affect its times.
  */
 export class ServerLog {
   readonly nowNs: () => number;
   readonly errors: ServerError[];
-  /** The requests that have no complete response, unless their clients have left. */
+  /** The requests whose clients are still waiting for a complete response. */
   readonly unanswered = new Set<{ readonly acceptedNs: number }>();
   readonly closedPorts = new Set<number>();
   hasSigtermListener = (): boolean => false;

@@ -5,7 +5,10 @@ import type { HookedMachine } from './machine-hooks.ts';
 
 /** A user's definition, after `simulatedSystem` has prepared it for simulation. */
 export interface SimulatedSystem extends SystemDefinition {
-  /** Sets up the simulated machine that all clients share. */
+  /**
+   * Sets up the simulated machine that all clients share. `staysConnected` decides whether a
+   * request that has timed out leaves its connection open.
+   */
   readonly simulateClients: (
     machine: HookedMachine,
     clock: Clock,
@@ -23,13 +26,17 @@ export interface SimulatedClients {
    */
   readonly http: RequestClient | null;
   /**
-   * The clock of the code that is running: that of the clients' machine in a function of `system`,
-   * and otherwise the harness's. Only in events of the former is `Date.now` virtual.
+   * Returns the clock of the clients' machine if called from a function of `system`, and otherwise
+   * the harness's clock. The choice matters because `Date.now` returns virtual time only in
+   * callbacks of the clients' clock.
    */
   callerClock(): Clock;
 }
 
-/** False for the built-in node, whose clients are part of the harness. */
+/**
+ * Whether the clients run on a simulated machine. The built-in node's clients do not, because they
+ * are part of the harness.
+ */
 export function hasSimulatedClients(system: SystemDefinition): system is SimulatedSystem {
   return 'simulateClients' in system;
 }

@@ -8,8 +8,8 @@ export function isOutsideHost(name: string): boolean {
 }
 
 /**
- * Returns the dependencies that stand in for outside HTTP services. A database such as `postgres()`
- * is none, whatever its name.
+ * Returns the names of the *stubs*: the dependencies that stand in for outside HTTP services. A
+ * database such as `postgres()` is never a stub, even if its name is a host name.
  */
 export function stubsOf(system: SystemDefinition): readonly string[] {
   if (existingNodesOf(system) !== null) {

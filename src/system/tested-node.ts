@@ -1,4 +1,4 @@
-// What a system's clients work with: `TestedNode`, their handle on a node, and the errors by which
+// The API for a system's clients: `TestedNode`, their handle on a node, and the errors by which
 // they say what is known about a failed operation (`Refused`, `NotLeader`).
 
 import { type Callback, ChaosError, type Outcome } from '../base/errors.ts';
@@ -18,9 +18,9 @@ export class TestedNode {
   #route: Route;
 
   /**
-   * `timeoutMs` is the time limit for HTTP responses. Callers whose results are checked pass
-   * `requests`, to which each request is appended. A simulation sends the requests of an observer
-   * from a host of their own, so that they do not change the clients' latencies.
+   * `timeoutMs` is the time limit for HTTP responses. Clients and final checks pass `requests`, a
+   * list to which each request is appended. `isObserver` marks requests that only watch the node. A
+   * simulation sends those from a separate host, so that they do not change the clients' latencies.
    */
   constructor(name: string, access: NodeAccess, timeoutMs: number, requests?: LoggedRequest[], isObserver = false) {
     this.name = name;
@@ -189,7 +189,7 @@ export class TestedNode {
       return body as Body;
     }
 
-    // A text other than a plain confirmation may be a login page, which confirms nothing.
+    // Accept only a plain confirmation such as `OK`. Any other text could be a login page.
     const claimsJson = /json/i.test(headers?.['content-type'] ?? '');
     if (!claimsJson && /^(ok|created|accepted)?\s*$/i.test(String(body))) {
       return body as Body;
@@ -310,7 +310,8 @@ export type Invocation = Pick<Operation, 'f' | 'key' | 'value' | 'final'>;
 
 /**
  * The outcome of an operation. `fail` means that it definitely had no effect. `info` means that it
- * may have taken effect, or may still do so. `node` is set after a `NotLeader`.
+ * may have taken effect, or may still do so. `node` is set if a `NotLeader` error redirected the
+ * operation to another node.
  */
 export type Completion = Pick<Operation, 'value' | 'error' | 'node' | 'version'> & {
   readonly type: 'ok' | 'fail' | 'info';

@@ -16,9 +16,10 @@ export interface SystemTuning {
     readonly clientsPerNode?: number;
   };
   /**
-   * The timeouts of a system that elects a leader. They decide how fast the system must fail over
-   * unless it sets `failoverMs`, how often a swarm injects faults, and how much machine load a run
-   * tolerates. Below 300 ms, a simulation's waits and default operation timeout shrink with them.
+   * Returns the election timeout and heartbeat interval. They decide how fast the system must fail
+   * over unless it sets `failoverMs`, how often a swarm injects faults, and how much machine load a
+   * run tolerates. An election timeout below 300 ms also shortens a simulation's waits and its
+   * default operation timeout.
    */
   readonly timing?: (options: SystemOptions) => ElectionTiming;
   /**
@@ -79,8 +80,9 @@ export interface BugPreset {
  */
 export interface SwarmTuning {
   /**
-   * Chooses the options that `timing` depends on. The harness chooses latencies that suit them.
-   * `options` has only those that the user gave. `isDense` means a short run with dense faults.
+   * Chooses the options that `timing` depends on. The harness then chooses suitable latencies.
+   * `options` holds only the options that the user gave. `isDense` means a short run with faults in
+   * quick succession.
    */
   readonly randomTiming: (random: Random, options: SystemOptions, isDense: boolean) => SystemOptions;
   readonly randomOptions: (random: Random, run: SwarmRunInfo) => SystemOptions;

@@ -68,8 +68,9 @@ export interface SessionClient extends BroadcastClient {
 }
 
 /**
- * A success with a version or a fencing token, which must fit the order of the calls. It is a
- * non-negative number, or a decimal string. The object must have no other fields, except `value`.
+ * A successful result with a version or a fencing token. The checker verifies that versions agree
+ * with the order of the calls. `version` is a non-negative number or a decimal string. The object
+ * must have no other fields, except `value`.
  */
 export interface Versioned {
   readonly version: number | bigint | string;
