@@ -1,5 +1,6 @@
-// `POST /members` acts like an operator's script: it looks at the members that its own node knows,
-// however stale they are, and asks the library for the difference.
+// Implements `POST /members`. Like an operator's script, it compares the requested members with
+// those that this node knows, which may be stale. If one member differs, it adds, removes, promotes
+// or demotes that member. Otherwise it replaces the whole configuration.
 
 import type { Membership } from '../raft/config.ts';
 import { checkMembership } from '../raft/config-validation.ts';
@@ -31,7 +32,8 @@ export const changeMembers: ProbeRoute = async (context, { body }) => {
   }
   onEnd?.('ok');
 
-  // A change of one member leaves the others as they are, which need not be as this node saw them.
+  // If this node's view of the other members was stale, changing one member has not produced the
+  // requested configuration. So catch up with a linearizable read, and compare.
   if (member !== null && target.some(({ id }) => id === self)) {
     await raft.read({ timeoutMs }).catch((error: RaftError) => Promise.reject(error.toIndefinite()));
     if (!sameConfiguration(raft.status().members, target)) {

@@ -1,6 +1,7 @@
-// For `raftLibrary`, Node.js loads this module before the user's program. It does nothing until the
-// program creates a `Raft`, because wrappers such as npm, and other threads, load it too. It must
-// never make a correct program fail, or keep its process alive.
+// The entry point of the probe, which writes a node's trace and serves its status to the harness.
+// If a system sets `raftLibrary`, Node.js loads this module before the user's program. The module
+// does nothing until the program creates a `Raft`, because wrappers such as npm, and other threads,
+// load it too. It must never make a correct program fail, or keep its process alive.
 
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
@@ -18,16 +19,23 @@ import { okResponse, rejection } from './responses.ts';
 import { probeRoutes } from './routes.ts';
 import type { TraceSink } from './tracer.ts';
 
-/** The library must give up before the harness does, or a late change could undo a newer one. */
+/**
+ * The time limit for a membership change or a leadership transfer. It is shorter than the harness's
+ * own limit, or a change that the harness has given up on could undo a newer one.
+ */
 const adminTimeoutMs = 2500;
 const maxSummaryChars = 120;
 
+/** The data directories of all `Raft` instances that this process has created. */
 const paths = new Set<string>();
 const trace: TraceSink = Reflect.get(process, simulatedTraceKey) ?? {
   nowNs: realClock().nowNs,
   append: createAppender('/data/trace.jsonl'),
 };
-/** A program restarts its node by creating another `Raft` on the same directory. */
+/**
+ * The observed `Raft`. It changes when the program restarts its node by creating another `Raft` on
+ * the same directory.
+ */
 let current: Creation<Raft> | undefined;
 
 onCreation((creation) => {
@@ -46,7 +54,10 @@ onCreation((creation) => {
   addTracer(creation, trace, summarize);
 });
 
-/** A test is too short for the default interval. A program that disables snapshots takes none. */
+/**
+ * Makes snapshots frequent, because a test is too short for the default interval. Changes nothing
+ * if the program has disabled snapshots.
+ */
 function withEarlySnapshots(settings: ResolvedRaftConfig): ResolvedRaftConfig {
   const { compaction } = settings;
   if (compaction === null) {
@@ -85,7 +96,8 @@ async function handle(creation: Creation<Raft>, request: ApiRequest): Promise<Ap
   }
   if (name === 'GET /snapshot') {
     const { position } = raft.status();
-    // The harness asks only if the state machine is not streamed.
+    // The cast is safe: the harness does not use this route if the state machine streams its
+    // snapshots.
     const base64 = Buffer.from(stateMachine?.snapshot() as Uint8Array).toString('base64');
     return okResponse({ position, base64 } satisfies ProbedSnapshot);
   }
@@ -100,7 +112,10 @@ function kindOf(stateMachine: AnyStateMachine | undefined): LibrarySetup['stateM
   return 'restoreFrom' in stateMachine ? 'streamed' : 'plain';
 }
 
-/** Shows a short text as it is. Anything else gets a hash, because rules compare the summaries. */
+/**
+ * Describes a payload for the trace. A short text is kept as it is. Any other description includes
+ * a hash, because the invariant checks compare entries by their descriptions.
+ */
 function summarize(payload: Uint8Array): string {
   const text = isUtf8(payload) ? Buffer.from(payload).toString() : '';
   if (text !== '' && text.length <= maxSummaryChars) {
@@ -110,7 +125,10 @@ function summarize(payload: Uint8Array): string {
   return `${text.slice(0, maxSummaryChars)} [${payload.length} bytes, #${hash}]`.trimStart();
 }
 
-/** Writes each line at once, so that a kill cannot lose one whose effect others have seen. */
+/**
+ * Returns a function that appends lines synchronously, so that a kill cannot lose the record of an
+ * event that other nodes have seen.
+ */
 function createAppender(path: string): (lines: string) => void {
   let fd: number | undefined;
   const unwritten: Buffer[] = [];
@@ -123,7 +141,7 @@ function createAppender(path: string): (lines: string) => void {
         unwritten.splice(0, 1, ...(written < next.length ? [next.subarray(written)] : []));
       }
     } catch {
-      // A disk fault is meant for the program. The lines are written once it has been healed.
+      // An injected disk fault must not crash the probe. The next call retries the unwritten lines.
     }
   };
 }

@@ -30,7 +30,8 @@ export interface StatusResponse
 
 const status: ProbeRoute = async ({ raft, clock }) => {
   const { self, followers, ...current } = raft.status();
-  // A careless caller modifies what it has been given.
+  // Empty the library's array on purpose, to test that a caller cannot corrupt the node by
+  // modifying its status.
   const members = (current.members as StatusResponse['members'][number][]).splice(0);
   return okResponse({
     node: self,

@@ -47,7 +47,10 @@ export class Tracer implements DriverTrace {
     this.#write({ event: 'start', members, wallMs, hasLeases });
   }
 
-  /** A sync releases acknowledgements at once, while a busy node takes its next step later. */
+  /**
+   * Traces a completed sync immediately. The sync releases acknowledgements before the node's next
+   * step, so waiting for that step would make them look premature.
+   */
   onDurable(write: number): void {
     const { unsynced = [], durableIndex = 0 } = this.#state ?? {};
     const index = unsynced.findLast((pending) => pending.write <= write)?.lastIndex ?? 0;
