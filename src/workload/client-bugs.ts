@@ -1,3 +1,6 @@
+// Distinguishes bugs in a user's client code from failures of the system under test. A client bug
+// ends the run with an error instead of a verdict.
+
 import { isUserCode, parseStack } from '../base/subprocess/call-stack.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { corruptResultCode } from '../checker/corrupt-results.ts';
@@ -8,7 +11,10 @@ import { wrongResultCode } from './results.ts';
 /** The error code of a client's ReferenceError, which no response can cause. */
 export const clientBugCode = 'client-bug';
 
-/** The error code of a TypeError in a client's own code, unless a response is blamed for it. */
+/**
+ * The error code of a TypeError in a client's own code. `WorkingOperations` changes the code if a
+ * bad response is the likely cause.
+ */
 export const typeErrorCode = 'client-type-error';
 
 /**
@@ -22,7 +28,8 @@ export function detectClientBug(thrown: unknown): OperationError | null {
   }
   const code = name === 'TypeError' ? typeErrorCode : clientBugCode;
   const [location] = parseStack(stack);
-  // The workload itself calls the method that is missing from the client.
+  // If the client lacks a method, the error is thrown in the workload's code, which calls the
+  // method.
   if (!isUserCode(location)) {
     return / is not a function$/.test(message) ? { code, message } : null;
   }
@@ -37,18 +44,22 @@ export function detectClientBug(thrown: unknown): OperationError | null {
 /** The facts about an operation besides its completion. */
 export interface CallDetails {
   readonly thrown?: unknown;
-  /** Whether it sent a request through `node`. Those of drivers and of `fetch` are not seen. */
+  /**
+   * Whether the operation sent a request through `TestedNode`. The harness does not see the
+   * requests of database drivers or `fetch`.
+   */
   readonly usedNode?: boolean;
 }
 
 /**
- * The kinds of operation for which the clients of a run have worked. If one of those later gets a
- * response that it cannot handle, the system has changed, and the client is not to blame.
+ * Tracks which kinds of operation have succeeded in a run. If such an operation later gets a
+ * response that the client cannot handle, the system is blamed instead of the client.
  */
 export class WorkingOperations {
   readonly #succeeded = new Set<string>();
   readonly #succeededWithoutNode = new Set<string>();
   readonly #returnedData = new Set<string>();
+  /** The operations that have returned a *negative* result: null, false or an empty list. */
   readonly #returnedNegative = new Set<string>();
 
   /** Takes every completion, and returns it with the error code that says who is at fault. */
@@ -63,7 +74,8 @@ export class WorkingOperations {
     }
     if (type === 'ok' && !this.#returnedData.has(f)) {
       this.#succeeded.add(f);
-      // An empty result proves little: a client that returns "5" for 5 gets null and [] right.
+      // Only real data shows that a client converts results correctly. A client that wrongly
+      // returns "5" for 5 still gets null and [] right.
       const requested = leavesOf(value);
       const isData = (leaf: unknown): boolean => Boolean(leaf) && !requested.includes(leaf);
       if (completion.value === undefined || leavesOf(completion.value).some(isData)) {
@@ -71,6 +83,8 @@ export class WorkingOperations {
       }
     }
 
+    // If the client has never returned a negative result, `undefined` may be a missing
+    // `return false`.
     const mayLackReturn = mayMeanNegative && !this.#returnedNegative.has(f);
     if (error?.code === wrongResultCode && this.#returnedData.has(f) && !mayLackReturn) {
       return { ...completion, error: { ...error, code: corruptResultCode } };
@@ -83,7 +97,7 @@ export class WorkingOperations {
   }
 }
 
-/** The limit on the depth ends the cycles that a user's value may have. */
+/** Returns the primitive values inside `value`. The depth is limited because it may have cycles. */
 function leavesOf(value: unknown, maxDepth = 6): unknown[] {
   const isNested = typeof value === 'object' && value !== null && maxDepth > 0;
   return isNested ? Object.values(value).flatMap((part) => leavesOf(part, maxDepth - 1)) : [value];
@@ -94,8 +108,9 @@ function isNegative(result: unknown): boolean {
 }
 
 /**
- * An unexpected response during a fault can cause a TypeError. It counts as a client bug only after
- * an operation throws this many before its first success, or before it sends a request.
+ * The number of TypeErrors after which an operation counts as a client bug. A single one may come
+ * from an unexpected response during a fault. They count only if thrown before the operation's
+ * first success, or before it sends a request.
  */
 const maxTypeErrors = 5;
 

@@ -6,12 +6,12 @@ const retryDelayMs = 100;
 /** A read must fail this often before it counts against the system. */
 export const minReadAttempts = 3;
 
-/** Is told which read has to be retried, and why. */
+/** Reports what the run is waiting for: which read must be retried, and why. */
 type OnWait = (subject: string) => void;
 
 /**
- * Finishes the workload after all faults are healed. Calls `settle`, then resolves like `readAll`
- * of the final reads.
+ * Finishes the workload after all faults are healed: calls `settle`, and then performs the final
+ * reads. Resolves to whether both succeeded.
  */
 export async function finishWorkload(
   run: WorkloadRun,
@@ -45,7 +45,8 @@ export async function readAll(
     for (const read of remaining) {
       const { type, error } = await perform(read.node, read.invocation);
       if (type !== 'ok' && deadline.isExpired()) {
-        // If many reads hang, each has had only one attempt, which proves nothing.
+        // If many reads hang, each may have had only one attempt by the deadline. Retry one of
+        // them, so that it reaches `minReadAttempts`.
         const [first = read] = failed;
         for (let attempt = round; attempt < minReadAttempts; attempt++) {
           await perform(first.node, first.invocation);

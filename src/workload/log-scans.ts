@@ -1,5 +1,6 @@
-// The final reads of logs whose readers have state: a consumer's cursors, or a subscription. These
-// take several operations of one process, so they cannot be a workload's `finalReads`.
+// Reads each node's log to its end after the faults, for the `log` and `watch` workloads. A
+// *reader* is a consumer or a watch. Opening and polling it takes several operations of the same
+// process, which a workload's `finalReads` cannot express.
 
 import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import type { Invocation } from '../system/tested-node.ts';
@@ -16,20 +17,26 @@ export interface LogScan {
   advance(result: unknown): boolean;
   /** How many positions remain up to the last entry that any response has shown. */
   remaining(): number;
-  /** How many pauses its slowest reader took until its first entry. Set by `scanAll`. */
+  /**
+   * The most pauses that any reader of this scan needed before its first entry arrived. Set by
+   * `scanAll`.
+   */
   startPauses?: number;
 }
 
 /**
- * The pauses between reads that get no further, about 5 s in all. An empty response does not mean
- * the end of the log, because drivers fetch in the background.
+ * The pauses between reads that return nothing new, about 5 s in all. An empty response does not
+ * mean the end of the log, because drivers fetch in the background.
  */
 export const idlePausesMs = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
 const retryDelayMs = 100;
-/** Every node gets this many readers, even if the nodes before it have used up the time. */
+/** The scan of each node is attempted this often, even if earlier nodes have used up the time. */
 const minAttempts = 3;
 
-/** Continues each scan as far as its node goes. Resolves to whether all ended with a final read. */
+/**
+ * Continues each scan to the end of its node's log. Resolves to whether every scan ended with a
+ * final read.
+ */
 export async function scanAll(
   scans: readonly LogScan[],
   clock: Clock,
@@ -63,8 +70,9 @@ async function readToEnd(scan: LogScan, clock: Clock, perform: Perform, deadline
   let hasStarted = false;
   for (;;) {
     const remaining = scan.remaining();
-    // A new reader may take long to connect, and the next round's would have to start again. At
-    // the end of a log that lost its tail it gets no entry, so earlier readers set the limit.
+    // Allow extra pauses before a reader's first entry, because connecting may be slow. If the log
+    // has lost its tail, no entry will come, so allow only as many as earlier readers needed. If no
+    // reader has received an entry yet, wait until the deadline.
     const startPauses = hasStarted || deadline.isExpired() ? 0 : (scan.startPauses ?? Number.POSITIVE_INFINITY);
     const isIdle = idleCount >= idlePausesMs.length + startPauses;
     const isFinal = remaining === 0 || isIdle;
@@ -73,7 +81,8 @@ async function readToEnd(scan: LogScan, clock: Clock, perform: Perform, deadline
       return false;
     }
 
-    // If a final read gets further after all, a later one supersedes it.
+    // After any new entry, keep reading, even if this read was marked final. A later final read
+    // supersedes it.
     if (scan.remaining() < remaining) {
       if (!hasStarted) {
         scan.startPauses = Math.max(scan.startPauses ?? 0, idleCount);

@@ -1,6 +1,7 @@
-// A timeout closes a client, so a busy one loses its subscription in every pause or partition. To
-// test subscriptions that live through faults, the second read-only client of each node keeps its
-// own until it breaks. It reads seldom, and only just after its node has acknowledged a write.
+// Keeps some subscriptions (watches or consumers) open through faults. The harness closes a client
+// after a timeout, so a client that reads often loses its subscription in every pause or partition.
+// The second read-only client of each node is therefore *long-lived*. It avoids timeouts by reading
+// seldom, and only just after its node has acknowledged a write.
 
 import { getOrCreate } from '../base/multimap.ts';
 import { type Clock, nowMs } from '../base/ports/clock.ts';
@@ -11,11 +12,13 @@ const maxAckAgeMs = 50;
 
 export class LongLivedReaders {
   readonly #clock: Clock;
-  /** By node, the numbers of its read-only clients. */
+  /** The numbers of each node's read-only clients. */
   readonly #readers = new Map<string, Set<number>>();
-  /** By client number, the node of its latest write. */
+  /** The node that received each client's latest write. */
   readonly #writers = new Map<number, string>();
-  /** By node, the times of the latest acknowledgement and of the latest read. */
+  /**
+   * For each node, the times of its latest acknowledged write and of its latest long-lived read.
+   */
   readonly #ackMs = new Map<string, number>();
   readonly #readMs = new Map<string, number>();
 
@@ -40,7 +43,7 @@ export class LongLivedReaders {
     }
   }
 
-  /** Whether the node's long-lived reader may read now. If so, that counts as its read. */
+  /** Returns whether the node's long-lived reader may read now, and if so, records the read. */
   takeTurn(node: string): boolean {
     const timeMs = nowMs(this.#clock);
     const ageIn = (times: Map<string, number>) => timeMs - (times.get(node) ?? Number.NEGATIVE_INFINITY);

@@ -13,7 +13,8 @@ export interface KeyOptions {
    */
   readonly operationsPerKey: number;
   /**
-   * Whether the final reads of retired keys go to all nodes too, as a check of convergence needs.
+   * Whether the final reads of replaced keys go to all nodes instead of two. Checking convergence
+   * requires this.
    */
   readonly readsAllNodes?: boolean;
 }
@@ -58,8 +59,8 @@ export function perKey(
   const run: WorkloadRun = {
     next: (client) => generate(client, 'next'),
     probe: (node) => {
-      // The probes after a final restart get new keys, or they would overwrite the evidence of a
-      // lost write.
+      // Retire the keys that the final reads have covered. Otherwise a write after the final
+      // restart could overwrite the evidence of a lost write.
       for (const key of finalKeys) {
         finishedKeys.add(key);
       }

@@ -2,8 +2,9 @@ import { ChaosError } from '../base/errors.ts';
 import { foundText, isBoolean, isNumber, isNumbers, isRecord, isText, isTexts } from '../base/value-checks.ts';
 
 /**
- * The error code used when a client returns a result of the wrong type. This error aborts the run.
- * It points to a bug in the client code, unless that has worked before (`WorkingOperations`).
+ * The error code for a client's result that has the wrong type. It indicates a bug in the client,
+ * and aborts the run. If the same operation has returned valid data before, client-bugs.ts blames
+ * the system instead.
  */
 export const wrongResultCode = 'wrong-result';
 
@@ -34,7 +35,8 @@ export function expectResult<T>(method: string, value: T, [expected, isValid]: R
   if (value !== undefined) {
     throw new ChaosError(wrongResultCode, message);
   }
-  // No system can send `undefined`. It is what `if (ok) return true` gives instead of false.
+  // No system can send `undefined`. If false or null would be valid, the client probably forgot to
+  // return it, as in `if (ok) return true`.
   const mayMeanNegative = isValid(false) || isValid(null);
   throw Object.assign(new ChaosError(wrongResultCode, `${message}; is a \`return\` missing?`), { mayMeanNegative });
 }

@@ -31,7 +31,10 @@ export interface TypedClientDeps {
    * before each operation.
    */
   readonly requests?: LoggedRequest[];
-  /** Shared by all clients of a run. */
+  /**
+   * Tracks which operations have succeeded, to tell client bugs from bad responses. All clients of
+   * a run share it.
+   */
   readonly working?: WorkingOperations;
 }
 
@@ -214,8 +217,9 @@ async function toCompletion(
 }
 
 /**
- * Adds the 5xx response behind an error. The harness does not see the requests of `fetch` and other
- * HTTP libraries, so their clients state the status in the error, or in its message.
+ * If a 5xx response caused the error, adds its status and request. The harness does not see the
+ * requests of `fetch` and other HTTP libraries, so it also looks for a status in the thrown error
+ * and its message.
  */
 function withResponse(error: OperationError, thrown: unknown, requests: readonly LoggedRequest[]): OperationError {
   const inMessage = /\b(?:status|status code|HTTP) (\d{3})\b/.exec(error.message)?.[1];

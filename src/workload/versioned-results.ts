@@ -4,7 +4,7 @@ import type { Operation } from '../history/operation.ts';
 import type { Versioned } from '../system/typed-clients.ts';
 import { expectResult } from './results.ts';
 
-/** What an operation returns to have a version recorded beside its value. */
+/** An operation returns this wrapper to record a version in the history beside its value. */
 export class VersionedResult {
   readonly value: unknown;
   readonly version: Versioned['version'];
@@ -43,7 +43,7 @@ export function expectSuccess(method: string, result: unknown, refusal: () => Er
   return undefined;
 }
 
-/** Returns the history for a checker that does not judge its versions. */
+/** Removes the versions from a history, for a checker that must ignore them. */
 export function withoutVersions(history: readonly Operation[]): Operation[] {
   return history.map(({ version: _, ...operation }) => operation);
 }

@@ -1,4 +1,4 @@
-// What a workload is. catalog/ has the built-in ones, and users write their own with
+// The interface of a workload. catalog/ has the built-in ones, and users write their own with
 // `defineWorkload`. A run uses a workload in this order:
 //
 // 1. `start` creates its state, a `WorkloadRun`.
@@ -104,7 +104,10 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
   readonly keyPrefix: string;
   readonly nodes: readonly string[];
   readonly clock: Clock;
-  /** The factor for retry delays: 1 by default, and less if a simulated system is quick. */
+  /**
+   * The factor by which to scale retry delays. It is 1 by default, and less for a simulated system
+   * with a short election timeout.
+   */
   readonly timeScale?: number;
   /** The source of randomness. The same seed produces the same operations. */
   readonly random: Random;
@@ -150,7 +153,7 @@ export interface WorkloadRun {
   /**
    * Finishes tasks that take several steps, such as emptying a queue. Called after all faults are
    * healed and before the final reads. `nodes` lists the nodes that have recovered. Resolves to
-   * false if it could not read one of them, so that nothing that is missing counts as lost.
+   * false if a node could not be read; missing values then do not count as lost.
    */
   settle?(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> | Promise<boolean>;
   /**
@@ -159,14 +162,15 @@ export interface WorkloadRun {
    */
   finalReads?(nodes: readonly string[]): readonly FinalRead[];
   /**
-   * With `converges`, says how far `nodes` are behind after a round of `settle` and final reads, so
-   * that the checkers need not be asked.
+   * Returns how far `nodes` are behind after a round of `settle` and final reads. It is used only
+   * with `converges`. Without this method, the harness runs the checkers to find out.
    */
   lag?(nodes: readonly string[]): Lag;
   /**
    * Returns the clients' open subscriptions. After the final reads, each must deliver a last write
-   * or report an error. So that `settle` need not close any, a run with this method has a spare
-   * client that takes no part in the load: pass -1 as the `client` of `Perform`.
+   * or report an error. A run with this method has a spare client that takes no part in the load,
+   * so that `settle` can read without closing a subscription. To use it, pass -1 as the `client` of
+   * `Perform`.
    */
   subscriptions?(): readonly Subscription[];
 }
@@ -177,13 +181,16 @@ export interface Subscription {
   readonly node: string;
   /** The operation that returns its next entries. */
   readonly read: Invocation;
-  /** By key, functions that create a new write which it must deliver. Each key is written once. */
+  /**
+   * For each key, a function that creates the last write, which the subscription must deliver. Each
+   * key is written once.
+   */
   readonly markers: Readonly<Record<string, () => Invocation>>;
   /** How many positions it is behind the last entry that it must deliver, or 0. */
   readonly remaining: number;
   /** Its keys and its position, as in `a watch of all keys at revision 7 of 9`. */
   readonly description: string;
-  /** For how long it has delivered none of what it lacks. */
+  /** How long the subscription has made no progress on the entries that it lacks. */
   readonly idleMs: number;
 }
 

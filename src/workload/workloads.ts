@@ -70,6 +70,7 @@ export function validateWorkloadOptions({ name, options: known = {} }: Workload,
           : `${didYouMean(option, all)}Valid options: ${all.join(', ')}.`;
       throw usageError(`unknown option ${option}`, remedy);
     }
+    // `known` holds the defaults. Only an option that defaults to 0, meaning off, may be set to 0.
     const min = known[option] === 0 ? 0 : 1;
     if (!Number.isInteger(value) || value < min || value > maxOptionValue) {
       throw usageError(

@@ -42,7 +42,8 @@ export const bank: Workload<BankClient> = {
       nextRead: read,
       probe: () => {
         const names = [...(accounts?.keys() ?? [])];
-        // Without overdrafts, any one account may be empty.
+        // If overdrafts are forbidden, pick random accounts, because a fixed account could be
+        // empty.
         const [from, to] = forbidsOverdrafts ? context.random.shuffle(names) : names;
         return from === undefined ? read() : { f: 'transfer', value: { from, to, amount: 1 } };
       },
@@ -83,8 +84,8 @@ type Balances = ReadonlyMap<string, number>;
 const defaultAccounts: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
 
 /**
- * Returns the accounts to use, given the result of the first read, which precedes all transfers. A
- * transfer needs two, so `defaultAccounts` fills in.
+ * Returns the accounts to use, given the result of the first read, which precedes all transfers.
+ * Adds `defaultAccounts` if the system has fewer than two accounts.
  */
 function initialBalances(firstResult: unknown): Balances {
   const existing = Object.entries(firstResult as Record<string, number>);

@@ -12,8 +12,8 @@ import type { Lag, Perform, Workload, WorkloadContext, WorkloadRun } from '../wo
 
 /**
  * Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has
- * delivered. If the client has `readEnd`, there are two linearizable reads of the log's end for
- * every nine broadcasts, and the read-only clients make more. The option `reads` adds to the two.
+ * delivered. If the client has `readEnd`, the workload also makes linearizable reads of the log's
+ * end: `2 + reads` for every nine broadcasts, plus those of the read-only clients.
  */
 export const broadcast: Workload<BroadcastClient> = {
   name: 'broadcast',
@@ -49,7 +49,7 @@ const retryDelayMs = 100;
  * restart, to check that the node redelivers the same messages.
  */
 interface ReadCursor {
-  /** The node's boot at its latest read, or 0 before the first read. */
+  /** The node's boot count at its latest read, or 0 before the first read. */
   boot: number;
   next: number;
 }
@@ -61,7 +61,10 @@ export class BroadcastRun implements WorkloadRun {
   #messages = 0;
   /** The highest position that any response has shown. Every node must reach it. */
   #end = 0;
-  /** How far all cursors have moved forward. A node that replays its log adds to it again. */
+  /**
+   * The total number of positions by which the cursors have advanced, including rereads after a
+   * restart.
+   */
   #progress = 0;
   #hasMarker = false;
   #canReadEnd = true;
@@ -103,8 +106,9 @@ export class BroadcastRun implements WorkloadRun {
 
   /** Reads all that each node has delivered so far. The run repeats this while there is `lag`. */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
-    // Some systems commit or repair earlier entries only with a new one, so nobody is late until a
-    // marker message is acknowledged. Later rounds send none, so that slow nodes can reach the end.
+    // First broadcast one more message, the *marker*, because some systems commit or repair earlier
+    // entries only together with a new one. Once a marker is acknowledged, later calls send no
+    // more, so that slow nodes can reach the end of the log.
     do {
       for (const node of nodes) {
         this.#hasMarker ||= (await perform(node, this.probe(node))).type === 'ok';
@@ -137,7 +141,8 @@ export class BroadcastRun implements WorkloadRun {
     do {
       let result = await read(this.#readMore(node));
       if (result === 'at-end') {
-        // It starts at the last message, so that this one response shows where the log ends.
+        // The final read starts at the last message, so that its response alone shows where the log
+        // ends.
         result = await read({ f: 'deliveries', value: { from: Math.max(1, cursor.next - 1) }, final: true });
       }
       if (result === 'at-end') {

@@ -36,7 +36,8 @@ export const lock: Workload<LockClient> = {
       const mutex = getModel('mutex');
       const exclusion = checkLinearizability(markAbandonedLocks(withoutVersions(history)), mutex, { budget });
 
-      // The tokens of abandoned locks count too: their holders are the ones to fence off.
+      // Check the fencing tokens on the original history. The tokens of abandoned locks matter too,
+      // because fencing exists to stop their holders.
       const { parts } = partitionHistory(history, mutex, { ...defaultSemantics, failedCas: 'never-happened' });
       const terminated = terminatedOwners(history);
       const expiring = parts.map((part) => withExpiries(part, terminated));
@@ -45,7 +46,10 @@ export const lock: Workload<LockClient> = {
   },
 };
 
-/** Adds an optional release for each grant to a terminated owner. */
+/**
+ * Models lease expiry: if an owner's client terminated while holding a lock, adds a release that
+ * may happen at any later time, or never.
+ */
 function withExpiries(part: ObjectCalls, terminated: ReadonlySet<unknown>): ObjectCalls {
   const entries = part.problem.calls.flatMap((call, index) => {
     const pair = part.pairs[index]!;

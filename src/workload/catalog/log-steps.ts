@@ -14,7 +14,10 @@ export type StepResult =
 /** The error code of a transaction that the workload aborts on purpose. */
 export const abortedCode = 'aborted';
 
-/** Jepsen's format cannot request an abort, so sending a multiple of this number does. */
+/**
+ * A transaction is aborted on purpose if it sends a multiple of this number. Jepsen's history
+ * format has no other way to request an abort.
+ */
 const abortInterval = 8;
 
 const offsetType: ResultType = ['an offset, which is an integer from 0', (value) => isIntegerFrom(0, value)];
@@ -36,8 +39,9 @@ export async function performStep(client: LogClient, step: Step): Promise<StepRe
 }
 
 /**
- * A transaction fails only if its commit was never requested and its abort succeeded. Any other
- * error leaves the outcome unknown. That closes the client, so no later commit includes the sends.
+ * Performs the steps in a transaction. Its outcome is `fail` only if the commit was never requested
+ * and the abort succeeded. After any other error the outcome is unknown. The harness then closes
+ * the client, so no later commit can include these sends.
  */
 export async function performTransaction(client: Required<LogClient>, steps: readonly Step[]): Promise<StepResult[]> {
   const results: StepResult[] = [];

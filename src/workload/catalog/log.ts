@@ -1,9 +1,9 @@
 // The workload for logs with offsets, such as Kafka's partitions. Every client both produces and
 // consumes.
 //
-// The checker attributes cursors to a process, but they live in the client of one node. So a client
-// polls only on the node of its last `assign` or `subscribe`, and repeats that after any error that
-// may have moved or closed its consumer.
+// The checker assumes that each process has one consumer, but a consumer's cursors belong to its
+// connection to one node. So a client polls only on the node of its last `assign` or `subscribe`.
+// It assigns or subscribes again after any error that may have moved or closed its consumer.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, nowMs } from '../../base/ports/clock.ts';
@@ -53,11 +53,16 @@ const maxTransactionSteps = 4;
 
 interface Consumer {
   readonly node: string;
-  /** The assigned keys. A member of a group has none, because it cannot count on any. */
+  /**
+   * The assigned keys. Empty for a member of a consumer group, whose keys may change at any time.
+   */
   readonly keys: readonly string[];
   /** Whether it has done nothing since its `assign`. */
   isNew: boolean;
-  /** By key. Before a seek or a record it may start anywhere, even after a later write. */
+  /**
+   * For each key, the next offset and the time of its last change. A key is absent until a seek or
+   * a polled record shows where the consumer is.
+   */
   readonly cursors: Map<string, { readonly next: number; readonly movedMs: number }>;
 }
 
@@ -68,9 +73,9 @@ class LogRun implements WorkloadRun {
   readonly #keys: readonly string[];
   /** For each key, the offset after the highest that any response has shown. */
   readonly #ends = new Map<string, number>();
-  /** By client number. */
+  /** Each client's consumer, by client number. */
   readonly #consumers = new Map<number, Consumer>();
-  /** By node. */
+  /** The progress of the final reads on each node. */
   readonly #scans = new Map<string, LogScan>();
   #lastValue = 0;
 
@@ -91,7 +96,8 @@ class LogRun implements WorkloadRun {
 
   #read({ number, node, random }: IdleClient): Invocation | 'pending' {
     const consumer = this.#consumers.get(number);
-    // The client of another node would not have the cursors that an `assign` must keep.
+    // Wait until the client is back on its consumer's node. On another node, an `assign` would lose
+    // the cursors that it must keep.
     if (consumer !== undefined && consumer.node !== node) {
       return 'pending';
     }
@@ -207,7 +213,9 @@ class LogRun implements WorkloadRun {
     return ['send', key, ++this.#lastValue];
   }
 
-  /** The offset may be a hole or the log's end, but never lies beyond that. */
+  /**
+   * Picks an offset to seek to. It may be a hole or the log's end, but never lies beyond the end.
+   */
   #pickOffset(key: string): number {
     const { random } = this.#context;
     const end = this.#ends.get(key) ?? 0;

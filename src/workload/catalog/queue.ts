@@ -92,7 +92,7 @@ class QueueRun implements WorkloadRun {
       }
       await sleep(clock, retryDelayMs);
     }
-    // A queue that never runs empty has been read, and its checker reports the duplicates.
+    // Reaching the limit counts as a finished drain, so that the checker reports the duplicates.
     return this.#dequeuesLeft <= 0;
   }
 

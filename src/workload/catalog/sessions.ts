@@ -73,7 +73,7 @@ class SessionsRun implements WorkloadRun {
    * slot, and its completion returns the slot to the back.
    */
   #freeSlots: Session[] = [];
-  /** After the faults, the system must show that it can still open a session. */
+  /** Forces an `open-session` after the faults, to show that the system can still open sessions. */
   #needsSession = false;
 
   constructor(context: WorkloadContext) {
@@ -117,12 +117,12 @@ class SessionsRun implements WorkloadRun {
   }
 
   /**
-   * Drops all unused sessions except the newest. Requests for a session pile up during an outage
-   * and succeed together at its end, when the later ones evict the earlier ones. No send would
-   * succeed until all of those had been tried, and the progress check would blame the system.
+   * Drops all unused sessions except the newest. `open-session` requests pile up during an outage
+   * and then succeed together, so that the later sessions evict the earlier ones. Trying every
+   * evicted session would fail many sends in a row, and the progress check would blame the system.
    *
-   * Opening one session at a time would also avoid that. But a system that cannot open sessions
-   * would then fail too few requests for the progress check to notice.
+   * Opening one session at a time would also avoid the evictions. But a system that cannot open
+   * sessions would then fail too few requests for the progress check to notice.
    */
   #dropUnusedSessions(): void {
     const newest = [...this.#sessions.values()].at(-1);

@@ -6,13 +6,13 @@ import type { Workload } from '../workload.ts';
 import { abortCodes } from './transactions.ts';
 
 /**
- * The takes beyond its quantity after which an item is given up, because it never reports that it
- * is sold out.
+ * If an item is never reported as sold out, the workload moves on after this many `take` operations
+ * beyond the item's quantity.
  */
 const maxExtraTakes = 10;
 /**
- * The number of recent items of which a final take tries to get one more unit. That reveals a sale
- * that a fault has undone.
+ * At the end of a run, the workload tries to take one more unit of this many recent items. If a
+ * sold-out item yields a unit, a fault has undone a sale.
  */
 const maxFinalItems = 100;
 
@@ -27,7 +27,10 @@ export const stock: Workload<StockClient> = {
   start: ({ keyPrefix, random, options }) => {
     let items = 0;
     let buyers = 0;
-    /** The takes that are left for each item on sale. All clients compete for the oldest item. */
+    /**
+     * For each item on sale, how many more `take` operations to try. All clients compete for the
+     * oldest item.
+     */
     const onSale = new Map<string, number>();
     const created: string[] = [];
 

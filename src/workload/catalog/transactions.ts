@@ -77,8 +77,8 @@ class TransactionRun implements WorkloadRun {
   readonly #keys: Keys;
   readonly #maxLength: number;
   /**
-   * The keys of the final reads. The probes after a final restart avoid them, or they would
-   * overwrite the evidence of a lost write.
+   * The keys that the final reads have covered. `probe` retires them, because a write after the
+   * final restart could overwrite the evidence of a lost write.
    */
   #finalKeys: readonly string[] = [];
   #retiredKeys: readonly string[] = [];

@@ -1,9 +1,9 @@
 // The workload for streams of changes, such as etcd's watches. Every client both updates and
 // watches.
 //
-// The checker attributes a subscription to a process, but it lives in the client of one node. So a
-// client asks for events only on the node of its last `watch`, and watches again after any error
-// that may have ended the subscription.
+// The checker assumes that each process has one subscription, but a subscription belongs to the
+// connection to one node. So a client requests events only from the node of its last `watch`, and
+// watches again after any error that may have ended the subscription.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, nowMs } from '../../base/ports/clock.ts';
@@ -55,7 +55,7 @@ export const watch: Workload<WatchClient> = {
     events: async (client) => expectResult('events', await client.events(), responsesType),
   },
   traits: {
-    // A compaction discards only the past.
+    // A compaction counts as a read, because it changes no current value.
     compact: { access: 'read' },
     watch: { ...localRead, mayBlock: true },
     events: localRead,
@@ -92,8 +92,8 @@ const groups = ['a.', 'b.'];
 /** Compactions keep at most this many revisions, so that they overtake slow watchers. */
 const maxKeptRevisions = 20;
 /**
- * Clients compact only at the start of each period. A compaction cancels the watchers that are
- * behind, which would hide what else the server might have sent them.
+ * Clients compact only during the first `compactingMs` of each period. A compaction cancels lagging
+ * watchers, so constant compaction would hide bugs in how they catch up.
  */
 const compactionPeriodMs = 60_000;
 const compactingMs = 15_000;
@@ -101,14 +101,14 @@ const compactingMs = 15_000;
 const maxWatchMs = 30_000;
 
 interface Watcher {
-  /** When its client replaces it with another. */
+  /** The time at which the client replaces this watcher with a new one. */
   readonly endMs: number;
   readonly prefix: string;
   /** The node of its subscription, or null if that broke. */
   node: string | null;
   /** The revision at which it resumes. */
   next: number;
-  /** When it was last opened, or got further. */
+  /** The time at which the watcher was last opened or last advanced. */
   movedMs: number;
 }
 
@@ -121,11 +121,11 @@ class WatchRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly #longLived: LongLivedReaders;
   readonly #keys: readonly string[];
-  /** By client number. */
+  /** Each client's watcher, by client number. */
   readonly #watchers = new Map<number, Watcher>();
-  /** By node. */
+  /** The progress of the final reads on each node. */
   readonly #scans = new Map<string, LogScan>();
-  /** By client number. */
+  /** Whether each client keeps a watcher until its `endMs`, instead of replacing it at random. */
   readonly #keepsWatches = new Map<number, boolean>();
   /** For each key, the highest revision at which a response has shown a change. */
   readonly #lastByKey = new Map<string, number>();
@@ -143,7 +143,10 @@ class WatchRun implements WorkloadRun {
   /** False while a compaction is pending, and for good if the client has no `compact`. */
   #canCompact = true;
   #canWatchFromNow = true;
-  /** Counts the new watchers that start at the next revision. Every second one starts from now. */
+  /**
+   * Counts the new watchers that start at the next revision. Every second one uses `watchFromNow`
+   * instead of naming the revision.
+   */
   #currentStarts = 0;
 
   constructor(context: WorkloadContext) {
@@ -306,7 +309,7 @@ class WatchRun implements WorkloadRun {
     for (const [revision, key] of eventsOf(responses)) {
       this.#noteChange(revision, key);
     }
-    // An operator may have compacted.
+    // The response may reveal a compaction that an operator's action made, and not this workload.
     const last = responses.at(-1);
     if (last !== undefined && 'compacted' in last) {
       this.#compacted = Math.max(this.#compacted, Math.min(last.compacted, this.#last));
