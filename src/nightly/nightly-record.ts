@@ -124,7 +124,7 @@ export interface ReportLink {
   readonly valid: Validity;
   /**
    * The slash-separated path relative to the nightly run's folder, such as
-   * `runs/redis-register-partition/20261218T230102.123Z/report.html`.
+   * `runs/redis-register/20261218T230102.123Z/report.html`.
    */
   readonly path: string;
 }

@@ -78,7 +78,7 @@ describe.skipIf(!(await needsDocker()))('a missing feature', { timeout: 120_000 
         digest: { notTested: expect.arrayContaining(['power', 'clock']) },
       });
       expect(readFileSync(details.report, 'utf8')).toMatch(/Not tested<\/h3>.*power and clock.*seccomp profile/);
-      expect(readdirSync(runsDir).filter((name) => name.startsWith('confined'))).toEqual(['confined-unique-ids-pause']);
+      expect(readdirSync(`${runsDir}/confined-unique-ids`)).toHaveLength(1);
     }));
 
   it('stops a run that names the fault', async () => {

@@ -119,7 +119,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
 async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
   const runId = randomUUID();
-  const folder = createRunFolder(request.runsDirectory, testName(request), new Date());
+  const folder = createRunFolder(request.runsDirectory, folderName(request.options), new Date());
   const system = systemOf(options, request);
   // Drivers report errors only once the run has begun, and by then `recorder` exists.
   const instrumented =
@@ -347,7 +347,12 @@ function withFolder(error: ChaosError, folder: string): ChaosError {
   return new errorClass(error.code, error.message, { remedy, cause: error });
 }
 
-/** The test's name, which is also its folder name under `runs/`. */
+/** Names the folder under `runs/`. It leaves out the faults, of which a run may have ten kinds. */
+function folderName({ system, workload, bug }: RunSpec): string {
+  return [system.name, workload.name, ...(bug === null ? [] : [bug])].join('-');
+}
+
+/** Names the test in `junit.xml`. CI services merge equal names, so this one lists the faults. */
 function testName({ options: { system, workload, nemeses, bug }, userNemeses }: StoredRunRequest): string {
   const kinds = new Set(nemeses.map(({ name }) => getNemesisKind(name, userNemeses).name));
   return [system.name, workload.name, ...kinds, ...(bug === null ? [] : [bug])].join('-');

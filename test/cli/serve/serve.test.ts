@@ -90,8 +90,8 @@ describe('the list', () => {
   it('starts with the newest run, with verdicts and links to reports', async () => {
     const page = await body('');
     const rows = page.split('<tr').slice(2, 4);
-    expect(rows[0]).toMatch(/INVALID.*raft-register-partition-stale-read/s);
-    expect(rows[1]).toMatch(/valid.*raft-broadcast-partition/s);
+    expect(rows[0]).toMatch(/INVALID.*raft-register-stale-read/s);
+    expect(rows[1]).toMatch(/valid.*raft-broadcast/s);
     for (const [, link = ''] of page.matchAll(/<a href="\.\/(runs\/[^"]+)"/g)) {
       expect((await get(server.url + link)).status, link).toBe(200);
     }
