@@ -16,7 +16,7 @@ import type { SimulationPool } from '../search/pool.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
-import { describeKind } from '../system/kind.ts';
+import { describeKind, kindOf, type SystemKind } from '../system/kind.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import type { Context } from './progress.ts';
 import { repeatRunIn } from './repeat-run.ts';
@@ -39,6 +39,8 @@ interface SwarmOptions extends Pick<ReportedRunRequest, 'configured'> {
 
 export interface SwarmResult extends SwarmCounts {
   readonly status: number;
+  /** Whether the system is replicated or a service. */
+  readonly kind: SystemKind;
   readonly firstSeed: number;
   readonly interrupted: boolean;
   /**
@@ -121,6 +123,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
 
   return {
     status,
+    kind: kindOf(request.system.definition),
     firstSeed,
     interrupted,
     ...tally.counts(),

@@ -191,7 +191,9 @@ function summarizeFindings(findings: readonly Finding[], anomalies: readonly Ano
 
   const parts = [asSentence(first.title)];
   if (example !== undefined) {
-    parts.push(cause?.sentence ?? firstSentence(example.sentence), describeRefusal(example, overview));
+    // The sentence of a rule may begin in lower case. A node's name, such as n1, must stay so.
+    const violation = cause?.sentence.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
+    parts.push(violation ?? firstSentence(example.sentence), describeRefusal(example, overview));
   }
   if (others.length > 0) {
     const titles = others.map(({ title }) => title.replace(/^(The|A) /, (article) => article.toLowerCase()));

@@ -2,13 +2,14 @@ import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
-import { formatElapsed, plural } from '../base/format.ts';
+import { formatCount, formatElapsed, plural } from '../base/format.ts';
 import { maxTitleChars } from '../checker/episodes.ts';
 import { describeOutcomes } from '../checker/figures.ts';
+import { describeScenario } from '../controller/scenarios/table.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { BatchRecord } from '../nightly/batch-record.ts';
 import type { ProgressEvent } from '../nightly/progress.ts';
-import { formatVariant } from '../nightly/recent-nightlies.ts';
+import { formatRunCounts } from '../nightly/report/format.ts';
 import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 
@@ -19,6 +20,7 @@ import { defaultServePort, type Terminal } from './terminal.ts';
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
   let phase = '';
+  let test = '';
   let isSwarm = false;
   let ended: RunResult | null = null;
   const printEnded = (): void => {
@@ -57,11 +59,15 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         return terminal.setStatus(`starting ${Math.round(event.elapsedMs / 1000)} s: the first runs load the code`);
       case 'swarm':
         isSwarm = true;
-        return terminal.setStatus(describeCounts(event.counts));
+        return terminal.setStatus(describeSwarmStatus(event.counts));
       case 'shrink':
-        return terminal.setStatus(`${describeSize(event.size)}; ${event.attempts} runs tried`);
+        return terminal.setStatus(`shrunk to ${describeSize(event.size)} so far; ${event.attempts} runs tried`);
       case 'batch':
-        return terminal.logText(describeBatch(event.batch));
+        if (event.batch.test !== test) {
+          test = event.batch.test;
+          terminal.logText(`runs of ${test}:`);
+        }
+        return printBatch(terminal, event.batch);
     }
   };
 }
@@ -120,29 +126,20 @@ export function describeStatus(event: PhaseEvent): string {
   return fault === '' ? status : `${status}, ${fault}`;
 }
 
-export function describeCounts({
-  completed,
-  requested,
-  valid,
-  unknown,
-  invalid,
-  failed,
-  simulatedSeconds,
-  seconds,
-}: SwarmCounts): string {
-  const failures = failed === 0 ? '' : `, ${failed} failed`;
-  const verdicts = `${valid} valid, ${invalid} invalid, ${unknown} unknown${failures}`;
-  const speed = Math.round(simulatedSeconds / Math.max(seconds, 0.001));
-  const duration = `${simulatedSeconds} s simulated in ${Math.round(seconds)} s`;
-  return `${completed} of ${requested} runs: ${verdicts}; ${duration}${speed < 2 ? '' : `, ${speed} times real time`}`;
+/** The status is empty after the last run, because the verdict follows with the same counts. */
+function describeSwarmStatus({ completed, requested, invalid }: SwarmCounts): string {
+  const failures = invalid === 0 ? '' : `, ${formatCount(invalid)} of them invalid`;
+  return completed === requested ? '' : `${formatCount(completed)} of ${plural(requested, 'run')} done${failures}`;
 }
 
-function describeBatch({ test, variant, valid, invalid, runs, inconclusive: [reason] }: BatchRecord): string {
-  const failure = runs.find((run) => run.valid === false);
-  const name = variant === undefined ? test : `${test} (${formatVariant(variant)})`;
-  const counts = `${name}: ${valid} valid, ${invalid} invalid`;
-  if (failure !== undefined) {
-    return `${counts}: ${failure.summary}`;
-  }
-  return reason === undefined ? counts : `${counts}; no verdict: ${reason.sentence}`;
+function printBatch(terminal: Terminal, { variant, valid, invalid, runs, inconclusive }: BatchRecord): void {
+  const unchecked = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
+  const counts = formatRunCounts({ valid, invalid, inconclusive: unchecked });
+  const outcome = valid + invalid + unchecked === 0 ? 'stopped before a verdict, because time ran out' : counts;
+  const labels = [
+    variant && `${variant.workload} workload`,
+    variant?.scenario && `scenario ${describeScenario(variant.scenario)}`,
+  ].filter(Boolean);
+  const detail = runs.find((run) => run.valid === false)?.summary ?? inconclusive[0]?.sentence;
+  terminal.logText(`  ${[outcome, ...labels].join(' · ')}${detail === undefined ? '' : `\n  ${detail}`}`);
 }

@@ -7,7 +7,8 @@ import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import { type SwarmResult, shownRunOf } from '../api/swarm.ts';
-import { plural } from '../base/format.ts';
+import type { SwarmCounts } from '../api/swarm-tally.ts';
+import { formatCount, formatDuration, plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
@@ -18,7 +19,7 @@ import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatCoverage } from '../nightly/report/coverage-section.ts';
 import { failureFacts, reproduceCommand, titleOf } from '../nightly/report/format.ts';
 import { describeNotTested, unavailableNames } from '../report/digest.ts';
-import { describeCounts } from './print-progress.ts';
+import { situationNouns } from '../search/swarm/situations.ts';
 import { printRun, printScenario } from './print-run.ts';
 import {
   errorNotes,
@@ -62,7 +63,7 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   const invalid = count(exitStatus.invalid);
   const undecided = runs.length - valid - invalid;
   terminal.print('');
-  terminal.print(`${runs.length} runs: ${valid} valid, ${invalid} invalid, ${undecided} unknown or failed`);
+  terminal.print(`${runs.length} runs: ${describeVerdicts({ valid, invalid, 'without a verdict': undecided })}`);
   printNotes(terminal, notes);
   const worst = runs.find(({ status }) => status === result.status);
   if (worst !== undefined && 'report' in worst) {
@@ -105,44 +106,107 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   }
 }
 
-function swarmNotes(swarm: SwarmResult): Note[] {
-  const { status, firstSeed, livenessChecked, verified, notValid } = swarm;
-  const seedFacts = [
-    `from ${firstSeed}`,
-    `${livenessChecked} tested availability under faults`,
-    `${verified} passed the determinism check`,
-  ];
-  const notes: Note[] = [['seeds', seedFacts.join('; ')], ...swarm.servers.map((server): Note => ['server', server])];
-  const workloads = swarm.situations.filter(({ kind, runs }) => kind === 'workload' && runs > 0);
-  if (workloads.length > 0) {
-    notes.push(['workloads', workloads.map(({ name, runs }) => `${runs} ${name}`).join(', ')]);
+/** Sums up a swarm, as in `6 of 6 runs: 6 valid; simulated in 12 s, at 30 runs a minute`. */
+export function describeCounts({
+  completed,
+  requested,
+  valid,
+  invalid,
+  unknown,
+  failed,
+  seconds,
+}: SwarmCounts): string {
+  const total = `${formatCount(completed)} of ${plural(requested, 'run')}`;
+  if (completed === 0) {
+    return total;
   }
-  const scenarios = Object.entries(swarm.scenarios).map(([name, count]) => `${count} ${name}`);
-  if (scenarios.length > 0) {
-    notes.push(['scenarios', scenarios.join(', ')]);
-  }
-  if (swarm.skippedScenarios.length > 0) {
-    notes.push(['not tested', `${formatList(swarm.skippedScenarios)}, because --rate or --time-limit is set`]);
-  }
-  notes.push(['operations', describeOutcomes(swarm.outcomes)]);
-  const remark = status === exitStatus.valid ? '\nThese errors did not affect the verdict.' : '';
-  notes.push(...errorNotes(describeErrors(swarm.errors)).map(([label, text]): Note => [label, text + remark]));
+  const verdicts = describeVerdicts({ valid, invalid, 'without a verdict': unknown, 'ended by an error': failed });
+  const perMinute = Number(((60 * completed) / Math.max(seconds, 0.001)).toPrecision(2));
+  return `${total}: ${verdicts}; simulated in ${formatDuration(seconds * 1e9)}, at ${plural(perMinute, 'run')} a minute`;
+}
 
-  const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
+function describeVerdicts(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .flatMap(([verdict, count]) => (count === 0 ? [] : `${formatCount(count)} ${verdict}`))
+    .join(', ');
+}
+
+function swarmNotes(swarm: SwarmResult): Note[] {
+  const { status, notValid } = swarm;
+  const notes: Note[] = [
+    ['tested', describeTested(swarm)],
+    ...swarm.servers.map((server): Note => ['server', server]),
+    ['operations', describeOutcomes(swarm.outcomes)],
+    ...swarmErrorNotes(swarm),
+    // Gaps in the coverage matter only if nothing was found.
+    ...(status === exitStatus.invalid ? [] : describeGaps(swarm)).map((gap): Note => ['not tested', gap]),
+  ];
+
+  const unknown = notValid.filter(({ valid }) => valid === 'unknown');
   if (unknown.length > 0) {
-    const seeds = abbreviate(unknown, maxPrintedSeeds, String).join(', ');
-    notes.push(['unknown', `seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`]);
+    const effect = swarm.unknownReason ?? "too few runs to change the swarm's verdict";
+    notes.push(['no verdict', `${seedsOf(unknown)}; ${effect}`]);
   }
   for (const { sentence, runs: count, seed } of swarm.warnings) {
     notes.push(['warning', `${sentence} (${plural(count, 'run')}, such as seed ${seed})`]);
   }
-
-  // Coverage matters only if nothing was found.
-  const coverage = status === exitStatus.invalid ? [] : describeCoverage(swarm);
-  if (coverage.length > 0) {
-    notes.push(['coverage', coverage.join('\n')]);
-  }
   return notes;
+}
+
+function describeTested({ situations, firstSeed, livenessChecked, verified }: SwarmResult): string {
+  const reached = (['workload', 'fault', 'scenario'] as const).flatMap((kind) => {
+    const names = situations.filter((each) => each.kind === kind && each.runs > 0).map(({ name }) => name);
+    if (names.length > 1) {
+      return plural(names.length, ...situationNouns[kind]);
+    }
+    return names.map((name) => `the ${kind} "${name}"`);
+  });
+  const lines = [
+    formatList([...reached, `seeds from ${firstSeed} up`]),
+    livenessChecked > 0 && `in ${plural(livenessChecked, 'run')}, whether clients are served during a fault`,
+    verified > 0 && `determinism, by repeating ${plural(verified, 'run')} and getting the same history`,
+  ];
+  return lines.filter(Boolean).join('\n');
+}
+
+/**
+ * Errors are routine while a replicated system has faults. So if it is valid, only those are listed
+ * that point to a line of the user's code.
+ */
+function swarmErrorNotes({ status, errors, kind }: SwarmResult): Note[] {
+  if (status !== exitStatus.valid) {
+    return errorNotes(describeErrors(errors, kind));
+  }
+  const notable = errors.filter(({ source }) => kind === 'service' || source !== undefined);
+  return notable.length === 0
+    ? []
+    : errorNotes([...describeErrors(notable, kind), 'These errors did not affect the verdict.']);
+}
+
+const maxPrintedStates = 3;
+
+/** Lists what no run has tested, because a bug that depends on it cannot have been found. */
+function describeGaps({ livenessChecked, skippedScenarios, rareStates, coverage }: SwarmResult): string[] {
+  const gaps: string[] = [];
+  if (livenessChecked === 0) {
+    gaps.push('whether clients are served during a fault; that needs a long, tolerable fault');
+  }
+  if (skippedScenarios.length > 0) {
+    const noun = skippedScenarios.length === 1 ? 'scenario' : 'scenarios';
+    gaps.push(`the ${noun} ${formatList(skippedScenarios)}, because --rate or --time-limit is set`);
+  }
+  const unreached = rareStates.filter((state) => !coverage[state]);
+  if (unreached.length > 0) {
+    const share = `${unreached.length} of ${plural(rareStates.length, ...situationNouns['rare-state'])}`;
+    const hint = unreached.length > maxPrintedStates ? ' (--json lists all)' : '';
+    gaps.push(`${share}: ${abbreviate(unreached, maxPrintedStates, String).join('; ')}${hint}`);
+  }
+  return gaps;
+}
+
+function seedsOf(runs: readonly SwarmRunResult[]): string {
+  const seeds = abbreviate(runs, maxPrintedSeeds, ({ seed }) => String(seed));
+  return `${runs.length === 1 ? 'seed' : 'seeds'} ${seeds.join(', ')}`;
 }
 
 function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, notValid, runs }: SwarmResult): void {
@@ -171,14 +235,14 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
     // Seeds wrap around at 2^32.
     const runNumber = ((shown.seed - firstSeed) >>> 0) + 1;
     const shrinkNotes = shrunk === null ? [] : describeShrinking(shrunk, '--shrink');
-    printRun(terminal, shrunk?.run ?? shown, [['failed', `run ${runNumber}, with seed ${shown.seed}`], ...shrinkNotes]);
+    printRun(terminal, shrunk?.run ?? shown, [
+      ['found in', `run ${runNumber}, with seed ${shown.seed}`],
+      ...shrinkNotes,
+    ]);
   }
 }
 
 function printFailureGroups(terminal: Terminal, invalid: readonly SwarmRunResult[]): void {
-  const seedsOf = (runs: readonly SwarmRunResult[]): string =>
-    `${runs.length === 1 ? 'seed' : 'seeds'} ${abbreviate(runs, maxPrintedSeeds, ({ seed }) => String(seed)).join(', ')}`;
-
   for (const { signature, runs } of groupBySignature(invalid)) {
     terminal.printRow(false, `seed ${runs[0]!.seed}`, signature.title);
     printVerbatim(terminal, 'signature', signature.id);
@@ -195,28 +259,6 @@ function shownVerdict({ valid, abortCode }: SwarmRunResult): Validity | null {
   return abortCode === undefined ? valid : 'unknown';
 }
 
-/**
- * Lists the rare states that no run reached, because bugs that depend on them were not tested, then
- * those that at most 20 % reached.
- */
-function describeCoverage({
-  rareStates,
-  coverage,
-  completed,
-}: Pick<SwarmResult, 'rareStates' | 'coverage' | 'completed'>): readonly string[] {
-  if (rareStates.length === 0) {
-    return [];
-  }
-  const states = rareStates.map((state) => ({ state, runs: coverage[state] ?? 0 }));
-  const unreached = states.filter(({ runs }) => runs === 0).map(({ state }) => state);
-  const count = `${states.length - unreached.length} of ${states.length} rare states were reached`;
-  const rarelyReached = states
-    .filter(({ runs }) => runs > 0 && 5 * runs <= completed)
-    .sort((a, b) => a.runs - b.runs)
-    .map(({ state, runs }) => `in ${plural(runs, 'run')}: ${state}`);
-  return [unreached.length === 0 ? count : `${count}; not reached: ${unreached.join('; ')}`, ...rarelyReached];
-}
-
 type ShrinkResult = RunShrinkResult | HistoryShrinkResult;
 
 /** `budgetFlag` is the flag to suggest for giving the search more time. */
@@ -227,7 +269,7 @@ function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
   } else if ('history' in result) {
     notes.push(['shrunk', `from ${plural(result.from, 'operation')} to ${result.to}`]);
   } else {
-    const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, after ${result.attempts} runs`;
+    const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, by trying ${plural(result.attempts, 'run')}`;
     notes.push(['shrunk', sizes]);
   }
   if (!result.isMinimal) {
@@ -256,7 +298,7 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
   terminal.printVerdict(record.valid, record.summary);
   for (const failure of currentFailures(record)) {
     terminal.print('');
-    terminal.printCheck(!failsJob(failure), '', `${failure.state}: ${titleOf(failure)}`);
+    terminal.printCheck(!failsJob(failure), '', `${failure.state} failure: ${titleOf(failure)}`);
     printNotes(terminal, failureFacts(failure));
     if (failure.state !== 'fixed') {
       printVerbatim(terminal, 'reproduce', reproduceCommand(failure));
@@ -264,9 +306,9 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
   }
   terminal.print('');
   for (const { code, runs, sentence } of record.inconclusive) {
-    terminal.printCheck('unknown', '', `no verdict: ${plural(runs, 'run')} (${code}): ${sentence}`);
+    terminal.printCheck('unknown', '', `${plural(runs, 'run')} had no verdict (${code}): ${sentence}`);
   }
-  const reached: Note[] = record.coverage.length > 0 ? [['reached', formatCoverage(record.coverage)]] : [];
+  const reached: Note[] = record.coverage.length > 0 ? [['tested', formatCoverage(record.coverage)]] : [];
   printNotes(terminal, [...record.warnings.map((warning): Note => ['warning', warning]), ...reached]);
   printReportPath(terminal, report);
 }

@@ -124,7 +124,7 @@ function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }
     ...chooseRetests(runs, known, night),
     proof: proofFor(runs, known, night),
     reason: null,
-    status: `${plural(runs.length, 'run')} failed`,
+    status: `${plural(runs.length, 'run')} failed in this way`,
     failedRuns: runs.length,
     tests: [...new Set(runs.map(({ test }) => test))],
     oftenOccursWith: oftenOccursWith(signature.id, runs),
@@ -197,20 +197,22 @@ function proofFor(runs: readonly RunSummary[], known: LedgerEntry | undefined, {
 function whenAbsent(entry: LedgerEntry, { batches, isComplete }: Night): Failure {
   const unseen = { ...entry, reason: null, failedRuns: 0, tests: [], oftenOccursWith: [], example: null };
   if (entry.state === 'fixed') {
-    return { ...unseen, status: 'not seen tonight' };
+    return { ...unseen, status: 'not seen this time' };
   }
 
   const { test, needed } = entry.proof;
   const passed = entry.proof.passed + countPassed(batches, [test, furtherSeedsName(entry)], entry.proof);
   const retests = entry.retests.map((options) => batches.find((batch) => batch.test === retestName(entry, options)));
   const obstacle = [
-    retests.some((batch) => batch?.invalid) && 'its retest ended with another failure',
-    retests.includes(undefined) && 'its retest did not run',
-    retests.some((batch) => batch?.valid === 0) && 'its retest had no verdict',
-    passed < needed && `${formatCount(passed)} of ${plural(needed, 'run')} needed for a fix have passed`,
+    retests.some((batch) => batch?.invalid) && 'a seed that showed it now fails in another way, which may hide it',
+    retests.includes(undefined) && 'a seed that showed it was not run again',
+    retests.some((batch) => batch?.valid === 0) && 'a seed that showed it now has no verdict',
+    passed < needed && `${formatCount(passed)} of ${plural(needed, 'run')} needed to call it fixed have passed`,
     !isComplete && 'the nightly run is incomplete',
   ].find(Boolean);
-  const status = obstacle ? `not seen tonight; ${obstacle}` : `its retests and ${plural(passed, 'similar run')} passed`;
+  const status = obstacle
+    ? `not seen this time; ${obstacle}`
+    : `the seeds that showed it now pass, as did ${plural(passed, 'similar run')}`;
   return { ...unseen, proof: { ...entry.proof, passed }, state: obstacle ? 'ongoing' : 'fixed', status };
 }
 
@@ -246,10 +248,13 @@ export function currentFailures({ id, failures }: Pick<NightlyRecord, 'id' | 'fa
   return failures.filter(({ state, since }) => state !== 'fixed' || since.id === id);
 }
 
-/** Counts failures by state, as in `1 new, 2 ongoing, 1 fixed`. */
+/** Counts failures by state, as in `1 new failure, 2 ongoing failures`. */
 export function formatStates(failures: readonly Pick<LedgerEntry, 'state'>[]): string {
-  const counts = failureStates.map((state) => [failures.filter((failure) => failure.state === state).length, state]);
-  return counts.flatMap(([count, state]) => (count === 0 ? [] : `${count} ${state}`)).join(', ');
+  const counts = failureStates.flatMap((state) => {
+    const count = failures.filter((failure) => failure.state === state).length;
+    return count === 0 ? [] : plural(count, `${state} failure`);
+  });
+  return counts.join(', ');
 }
 
 export function refOf({ id, startedAt, commit }: NightlyRef): NightlyRef {

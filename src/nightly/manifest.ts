@@ -57,7 +57,9 @@ export async function createManifest(request: ManifestRequest, context: Context)
     loggerOf(context, 'warning')(warning);
   }
   if (readLedger(values.nightlyDir).nights.length === 0) {
-    notRetried.push('no ledger found: unless this is the first night, known failures were not retested');
+    notRetried.push(
+      'no record of earlier nightly runs (ledger.json) was found; if there were any, their failures were not retested',
+    );
   }
 
   const args = argsOf(nightlyOptions, parseOptions(nightlyOptions, options));

@@ -19,7 +19,7 @@ export interface NightlyRecord {
   readonly endedAt: string;
   /** False if a failure is new, ongoing or regressed, and unknown if tests are missing. */
   readonly valid: Validity;
-  /** The headline, such as `1 new, 2 ongoing, 1 fixed.` It also says why there is no verdict. */
+  /** The headline, such as `2 new failures.` It also says why there is no verdict. */
   readonly summary: string;
   /** Caveats that do not change the verdict, such as a fault that never took effect. */
   readonly warnings: readonly string[];
@@ -176,7 +176,7 @@ export interface Proof {
 
 /** An entry of the ledger, with the results of one nightly run. */
 export interface Failure extends LedgerEntry {
-  /** Explains the state, as in `not seen tonight; its retest did not run`. */
+  /** Explains the state, as in `3 runs failed in this way`. */
   readonly status: string;
   /** The reason for which it is accepted, if it is. */
   readonly reason: string | null;

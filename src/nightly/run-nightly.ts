@@ -145,7 +145,10 @@ export async function executeBatches(
 
   const deadlineMs = Date.now() + usableMs(budgetMs) - timeUsedMs(batches);
   const until = new Date(deadlineMs).toLocaleTimeString();
-  emit({ type: 'log', message: `${plural(tests.length, 'test')} until ${until}: ${nightly.folder}` });
+  emit({
+    type: 'log',
+    message: `running ${plural(tests.length, 'test')} with many seeds until ${until}; results go to ${nightly.folder}`,
+  });
 
   let writeError: unknown = null;
   const store = (batch: BatchRecord): void => {

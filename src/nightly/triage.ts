@@ -252,7 +252,8 @@ function verdictOfTests(
     return { valid: 'unknown', summary: 'No run of the planned tests passed, so other failures may be hidden.' };
   }
   if (counts.invalid > 0) {
-    return { valid: true, summary: `${plural(counts.valid, 'run')} passed.${others}` };
+    const accepted = `${formatCount(counts.invalid)} failed only in ways that the configuration accepts`;
+    return { valid: true, summary: `${plural(counts.valid, 'run')} passed, and ${accepted}.${others}` };
   }
   if (checked === 1 && inconclusive.length === 0) {
     return { valid: true, summary: 'The only run passed.' };

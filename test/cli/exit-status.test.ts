@@ -97,7 +97,8 @@ it('runs a single-node swarm, with the faults that apply to one node', { tags: '
   await withDirectory(async (runs) => {
     const args = ['run', '--backend', 'sim', '--nodes', '1', '--seeds', '3', '--seed', '1', '--time-limit', '3'];
     const { status, stdout } = await runInProcess([...args, '--runs-dir', runs]);
-    expect(stdout).toContain('0 invalid');
+    expect(stdout).toContain('3 of 3 runs');
+    expect(stdout).not.toMatch(/\d invalid/);
     expect(status).not.toBe(255);
   });
 });

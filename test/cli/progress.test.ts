@@ -1,6 +1,7 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
-import { describeCounts, describeStatus } from '../../src/cli/print-progress.ts';
+import { describeStatus, progressPrinter } from '../../src/cli/print-progress.ts';
+import { Terminal } from '../../src/cli/terminal.ts';
 
 const event = {
   type: 'phase',
@@ -27,7 +28,12 @@ it('reports what the final reads wait for', () => {
   expect(status).toBe('final reads 2 s: waiting for 3 missing values to appear');
 });
 
-it('states the speed of a swarm only if it is a multiple of real time', () => {
-  const counts = { ...new SwarmTally(1, []).counts(), simulatedSeconds: 9, seconds: 15 };
-  expect(describeCounts(counts)).toMatch(/9 s simulated in 15 s$/);
+it('leaves the final counts of a swarm to its verdict', () => {
+  const terminal = new Terminal();
+  const setStatus = vi.spyOn(terminal, 'setStatus').mockReturnValue();
+  const print = progressPrinter(terminal, false);
+  for (const completed of [1, 2]) {
+    print({ type: 'swarm', counts: { ...new SwarmTally(2, []).counts(), completed }, failure: null });
+  }
+  expect(setStatus.mock.calls.flat()).toEqual(['1 of 2 runs done', '']);
 });

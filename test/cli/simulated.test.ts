@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
-import { describeCounts } from '../../src/cli/print-progress.ts';
+import { describeCounts } from '../../src/cli/print-results.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import type { RunSize } from '../../src/controller/store/shrink-record.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
@@ -114,7 +114,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
         signatures: [],
       });
       vi.advanceTimersByTime(60_000);
-      expect(describeCounts(tally.counts())).toContain('10 s simulated in 2 s, 5 times real time');
+      expect(describeCounts(tally.counts())).toContain('simulated in 2 s, at 30 runs a minute');
     } finally {
       vi.useRealTimers();
     }
@@ -131,9 +131,10 @@ describe('raft-chaos run --backend sim --seeds', () => {
     await withDirectory(async (runs) => {
       const args = ['run', '--backend', 'sim', '--seeds', '4', '--seed', '549', '--time-limit', '2', ...light];
       const { status, stdout, stderr } = await runInProcess([...args, '--runs-dir', runs]);
-      expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid, 0 invalid, 0 unknown; \d+ s simulated/);
-      expect(stdout).toContain('1 passed the determinism check');
-      expect(stdout).toMatch(/workloads: +\d \w+/);
+      expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid; .* runs? a minute/);
+      expect(stdout).toContain('determinism, by repeating 1 run');
+      expect(stdout).toMatch(/tested: .*workload/);
+      expect(stdout).not.toContain('errors:');
       expect(status).toBe(0);
       expect(stderr).toContain('seeds from 549');
       expect(readdirSync(runs)).toEqual([]);
@@ -186,7 +187,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
         ...[...args, ...nemesis, ...light],
         ...['--nodes', '3', '--time-limit', '5', '--runs-dir', runs],
       ]);
-      const [, invalid] = /2 of 2 runs: \d+ valid, (\d+) invalid/.exec(stdout) ?? [];
+      const [, invalid] = /2 of 2 runs: (\d+) invalid/.exec(stdout) ?? [];
       expect(Number(invalid)).toBeGreaterThan(1);
       expect(stdout).toContain('run 1, with seed 1');
       expect(JSON.parse(readFileSync(join(runs, 'latest/test.json'), 'utf8'))).toMatchObject({ options: { seed: 1 } });

@@ -128,8 +128,8 @@ it('prints the shrunk failure of a swarm in full, and a line for each cause', { 
     const counts = [...stdout.matchAll(/(\d+) runs? \(seeds? /g)].map(([, count]) => Number(count));
     expect(counts.reduce((sum, count) => sum + count, 0)).toBe(Number(invalid));
     expect(widerThan(100, stdout)).toEqual([]);
-    const [, run, seed] = /failed: +run (\d+), with seed (\d+)\n/.exec(stdout) ?? [];
-    expect(Number(seed) - Number(run) + 1).toBe(Number(/seeds: +from (\d+)/.exec(stdout)?.[1] ?? 0));
+    const [, run, seed] = /found in: +run (\d+), with seed (\d+)\n/.exec(stdout) ?? [];
+    expect(Number(seed) - Number(run) + 1).toBe(Number(/seeds\s+from\s+(\d+)/.exec(stdout)?.[1] ?? 0));
     expect(stdout).toMatch(/shrunk: +from .*reproduce: +raft-chaos replay .*report\.html\n$/s);
   });
 });

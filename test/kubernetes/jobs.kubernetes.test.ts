@@ -142,7 +142,7 @@ it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
   const swarm = command(`run ${jobFlags(1)} ${small} --seeds 1000000`);
   const podName = () =>
     kubectl('get pods --field-selector=status.phase=Running --output=jsonpath={.items[*].metadata.name}');
-  await expect.poll(() => logOf(1), pollOptions).toContain('1 test until');
+  await expect.poll(() => logOf(1), pollOptions).toContain('running 1 test');
   const name = await podName();
   const input = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
   await admin.run(['create', `--raw=/api/v1/namespaces/${namespace}/pods/${name}/eviction`, '--filename=-'], { input });

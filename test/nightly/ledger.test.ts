@@ -65,24 +65,27 @@ describe('a failure', () => {
     ['9 of 10 runs', passes(9), {}],
     ['0 of 10 runs', passes(99, 'bank'), {}],
     ['0 of 10 runs', passes(99, 'set', ['kill']), {}],
-    ['its retest ended with another failure', passes(99), { retest: fails(crash) }],
-    ['its retest had no verdict', passes(99), { retest: {} }],
-    ['its retest did not run', passes(99), { retest: null }],
+    ['a seed that showed it now fails in another way, which may hide it', passes(99), { retest: fails(crash) }],
+    ['a seed that showed it now has no verdict', passes(99), { retest: {} }],
+    ['a seed that showed it was not run again', passes(99), { retest: null }],
     ['the nightly run is incomplete', passes(99), { wasInterrupted: true }],
   ])('stays ongoing without proof of a fix: %s', (reason, outcome, settings) =>
     withDirectory(async (folder) => {
       record(folder, 1, [fails(loss)]);
       const { valid, failures } = record(folder, 2, [outcome], settings);
-      expect(failures[0]).toMatchObject({ state: 'ongoing', status: expect.stringContaining(`tonight; ${reason}`) });
+      expect(failures[0]).toMatchObject({ state: 'ongoing', status: expect.stringContaining(`this time; ${reason}`) });
       expect(valid).toBe(false);
     }),
   );
 
   it('is fixed by the runs of several nights, each counted once, and can regress', () =>
     withDirectory(async (folder) => {
-      expect(record(folder, 1, [fails(loss)]).summary).toBe('1 new.');
+      expect(record(folder, 1, [fails(loss)]).summary).toBe('1 new failure.');
       expect(record(folder, 2, [passes(6)])).toEqual(record(folder, 2, [passes(6)]));
-      expect(record(folder, 3, [passes(6)])).toMatchObject({ valid: true, summary: '1 fixed. All 7 runs passed.' });
+      expect(record(folder, 3, [passes(6)])).toMatchObject({
+        valid: true,
+        summary: '1 fixed failure. All 7 runs passed.',
+      });
       expect(record(folder, 4, [passes(6)]).summary).toBe('All 7 runs passed.');
       expect(record(folder, 5, [fails(loss)]).failures).toMatchObject([{ state: 'regressed', commits: ['c4...c5'] }]);
     }));
@@ -90,17 +93,22 @@ describe('a failure', () => {
   it('can be accepted, but that excuses neither another signature nor a night without a pass', () =>
     withDirectory(async (folder) => {
       expect(record(folder, 1, [passes(5)], { accept }).warnings).toEqual([expect.stringContaining(loss.id)]);
-      expect(record(folder, 2, [fails(loss), passes(5)], { accept }).valid).toBe(true);
+      expect(record(folder, 2, [fails(loss), passes(5)], { accept })).toMatchObject({
+        valid: true,
+        summary: '1 accepted failure. 5 runs passed, and 1 failed only in ways that the configuration accepts.',
+      });
       expect(record(folder, 3, [passes(5)], { accept, retest: null }).valid).toBe(true);
       expect(record(folder, 4, [fails(loss)], { accept }).valid).toBe('unknown');
-      expect(record(folder, 5, [fails(loss, crash), passes(5)], { accept }).summary).toBe('1 new, 1 accepted.');
+      expect(record(folder, 5, [fails(loss, crash), passes(5)], { accept }).summary).toBe(
+        '1 new failure, 1 accepted failure.',
+      );
     }));
 
   it('counts on its own once the failure that subsumes it is accepted', () =>
     withDirectory(async (folder) => {
       const both = fails({ ...loss, subsumed: [signatureOf('isolation')] });
-      expect(record(folder, 1, [both]).summary).toBe('1 new.');
-      expect(record(folder, 2, [both], { accept }).summary).toBe('1 new, 1 accepted.');
+      expect(record(folder, 1, [both]).summary).toBe('1 new failure.');
+      expect(record(folder, 2, [both], { accept }).summary).toBe('1 new failure, 1 accepted failure.');
     }));
 
   it('regresses despite a leftover acceptance', () =>

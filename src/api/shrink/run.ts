@@ -67,7 +67,10 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     const remedy = request.mismatchRemedy;
     throw new ChaosError('replay-differs', 'the run cannot be replayed exactly, so it cannot be shrunk', { remedy });
   }
-  emit({ type: 'log', message: `shrinking ${describeSize(from)}: ${original.sentence}` });
+  emit({
+    type: 'log',
+    message: `shrinking a run with ${describeSize(from)}, keeping this failure: ${original.sentence}`,
+  });
 
   // The budget begins after the recording, which could otherwise use all of a short one on a busy
   // machine.

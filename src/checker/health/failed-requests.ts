@@ -220,7 +220,7 @@ export function describeErrors(
     const parts = [
       `${formatCount(count)} × ${prefix}${describeError({ message: example ?? message, source })}`,
       late !== undefined && `${late === count ? 'all' : formatCount(late)} after the final restart began`,
-      seed !== undefined && `seed ${seed}`,
+      seed !== undefined && `first with seed ${seed}`,
     ];
     return parts.filter((part) => part !== false).join('; ');
   });

@@ -1,6 +1,6 @@
 import { formatCount, plural } from '../../base/format.ts';
 import { type Content, type Html, html } from '../../report/html.ts';
-import { situationKinds } from '../../search/swarm/situations.ts';
+import { situationKinds, situationNouns } from '../../search/swarm/situations.ts';
 import { coverageWindow, isReached } from '../coverage.ts';
 import type { CoverageEntry, NightlyRecord, PastNightly } from '../nightly-record.ts';
 
@@ -12,45 +12,46 @@ export function coverageSection({ coverage }: NightlyRecord, pastRuns: readonly 
   const count = coverageWindow(pastRuns).length + 1;
   const period = count === 1 ? 'this nightly run' : `the last ${count} nightly runs`;
   const missed = byKind(coverage.filter(({ reachedRecently }) => !reachedRecently)).map(
-    ({ noun, entries }) =>
-      html`<li><b>${plural(entries.length, noun)}:</b> ${entries.map(({ name }) => name).join('; ')}</li>`,
+    ({ nouns, entries }) =>
+      html`<li><b>${plural(entries.length, ...nouns)}:</b> ${entries.map(({ name }) => name).join('; ')}</li>`,
   );
   const gaps =
     missed.length === 0
-      ? html`<p>Everything was reached in ${period}.</p>`
-      : html`<h3>Not reached in ${period}</h3><ul class="tests">${missed}</ul>`;
+      ? html`<p>Everything listed here was tested in ${period}.</p>`
+      : html`<h3>Not tested in ${period}</h3><ul class="tests">${missed}</ul>`;
 
-  return html`<section id="coverage" aria-labelledby="coverage-title"><h2 id="coverage-title">Situations reached</h2>
-<p class="note">Only runs with a verdict count, and only faults that took effect.</p>
+  return html`<section id="coverage" aria-labelledby="coverage-title"><h2 id="coverage-title">What the runs tested</h2>
+<p class="note">A scenario is the plan of faults and load for one run. A hard case is a script of faults that aims at one corner of Raft.
+Faults that had no effect, hard cases that missed their aim, and runs without a verdict are not counted as tested.</p>
 ${byKind(coverage).map(table)}
 ${gaps}</section>`;
 }
 
-/** For example, `18 of 18 workloads, 9 of 11 faults`. */
+/** For example, `18 of 18 workloads, 9 of 11 kinds of faults`. */
 export function formatCoverage(coverage: readonly CoverageEntry[]): string {
   return byKind(coverage).map(formatShare).join(', ');
 }
 
 interface KindCoverage {
-  readonly noun: string;
+  readonly nouns: readonly [string, string];
   readonly entries: readonly CoverageEntry[];
 }
 
 function byKind(coverage: readonly CoverageEntry[]): readonly KindCoverage[] {
   return situationKinds
-    .map((kind) => ({ noun: kind.replace('-', ' '), entries: coverage.filter((entry) => entry.kind === kind) }))
+    .map((kind) => ({ nouns: situationNouns[kind], entries: coverage.filter((entry) => entry.kind === kind) }))
     .filter(({ entries }) => entries.length > 0);
 }
 
-function formatShare({ noun, entries }: KindCoverage): string {
-  return `${entries.filter(isReached).length} of ${plural(entries.length, noun)}`;
+function formatShare({ nouns, entries }: KindCoverage): string {
+  return `${entries.filter(isReached).length} of ${plural(entries.length, ...nouns)}`;
 }
 
 function table(kind: KindCoverage): Html {
-  const cell = (runs: number): Html => html`<td class="num">${runs === 0 ? '–' : formatCount(runs)}</td>`;
+  const cell = (runs: number): Html => html`<td class="num">${formatCount(runs)}</td>`;
   const rows = kind.entries.map(({ name, docker, sim }) => html`<tr><td>${name}</td>${cell(docker)}${cell(sim)}</tr>`);
   return html`<details class="situations"><summary>${formatShare(kind)}</summary>
-<table><thead><tr><th>${kind.noun}</th><th class="num">runs in containers</th><th class="num">simulated</th></tr></thead>
+<table><thead><tr><th>${kind.nouns[0]}</th><th class="num">runs in containers</th><th class="num">simulated runs</th></tr></thead>
 <tbody>${rows}</tbody></table></details>
 `;
 }

@@ -19,19 +19,25 @@ ${nights.map((night) => cell(failure, night))}</tr>`;
   if (rows.length === 0) {
     return null;
   }
-  const dates = nights.map((night) => (night.id === nightly.id ? 'tonight' : dateOf(night).slice(5)));
+  const dates = nights.map((night) => (night.id === nightly.id ? 'latest' : dateOf(night).slice(5)));
   return html`<section id="failures" aria-label="Failures"><table class="ledger">
-<thead><tr><th class="failure">failures, and their failed runs by night</th>${dates.map((date) => html`<th>${date}</th>`)}</tr></thead>
-<tbody>${rows}</tbody></table></section>`;
+<thead><tr><th class="failure">failure, and how many runs had it each night</th>${dates.map((date) => html`<th>${date}</th>`)}</tr></thead>
+<tbody>${rows}</tbody></table>
+${nights.length > 1 && legend}</section>`;
 }
+
+const legend = html`<p class="note key"><span><b>0</b> no run had it, but it is not yet proven fixed</span>
+<span><b>✓</b> proven fixed that night</span> <span><b>–</b> not yet found, or already fixed</span></p>`;
 
 function describe(failure: Failure, index: number): Html {
   const id = `failure-${index + 1}`;
   const report = reportOf(failure);
   const title = report === null ? titleOf(failure) : html`<a href="${linkTo(report)}">${titleOf(failure)}</a>`;
-  const brief = [failure.signature.source, failure.status, failure.reason && `accepted: ${failure.reason}`].filter(
-    Boolean,
-  );
+  const brief = [
+    failure.signature.source,
+    failure.status,
+    failure.reason && `accepted in the configuration: ${failure.reason}`,
+  ].filter(Boolean);
   const facts = failureFacts(failure).filter(([, text]) => !brief.includes(text));
   return html`<b id="${id}">${title}</b>
 <details><summary>${brief.join(' · ')}</summary>

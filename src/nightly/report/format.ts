@@ -1,6 +1,7 @@
 import { shellQuote } from '../../base/escape.ts';
 import { formatCount, truncateText } from '../../base/format.ts';
 import { flagOf } from '../../base/options.ts';
+import type { Validity } from '../../checker/verdict.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import type { Failure, LedgerEntry, NightlyRef, RunCounts } from '../nightly-record.ts';
 
@@ -17,11 +18,11 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
   // The title of a crash has its error. Only a crash without a report needs its output here.
   const hasDetails = isOpen && (signature.severity !== 'crash' || example?.folder === null);
   const facts = {
-    tonight: failure.status,
+    status: failure.status,
     accepted: failure.reason,
     [cause ? 'cause' : 'example']: hasDetails && truncateText(cause || signature.sentence, 1000),
     source: signature.source,
-    signature: signature.id,
+    signature: `${signature.id} (identifies this failure across runs)`,
     note: failure.oftenOccursWith?.length && `often occurs with ${failure.oftenOccursWith.join('; ')}`,
     'first seen': state !== 'new' && formatNightlyRun(firstSeen),
     'last good': isOpen && lastGood && formatNightlyRun(lastGood),
@@ -65,10 +66,12 @@ export function shortCommit(commit: string): string {
 }
 
 /**
- * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`.
+ * Formats the run counts that are not zero, as in `412 valid, 7 INVALID`. If `verdict`, which is
+ * that of the whole nightly run, is valid, then all its failures were accepted.
  */
-export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts): string {
-  const counts = Object.entries({ valid, INVALID: invalid, unknown: inconclusive });
+export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts, verdict?: Validity): string {
+  const failed = verdict === true ? 'with an accepted failure' : 'INVALID';
+  const counts = Object.entries({ valid, [failed]: invalid, 'without a verdict': inconclusive });
   const labels = counts.filter(([, count]) => count > 0).map(([label, count]) => `${formatCount(count)} ${label}`);
   return labels.length === 0 ? 'none' : labels.join(', ');
 }

@@ -48,11 +48,11 @@ ${hasTrends && dataElement(trendsData(recentRuns))}`,
 function header(nightly: NightlyRecord): Html {
   const { valid, summary, startedAt, endedAt, tests } = nightly;
   const durationMs = Date.parse(endedAt) - Date.parse(startedAt);
-  const duration = Number.isFinite(durationMs) ? ` in ${formatDuration(durationMs * 1e6)}` : null;
+  const duration = Number.isFinite(durationMs) ? `; took ${formatDuration(durationMs * 1e6)}` : null;
   return html`<header class="top ${verdictClass(valid)}">
 <p class="brand">Nightly run of ${formatTimestamp(startedAt)}</p>
 <h1>${verdictBadge(valid)} <span>${summary}</span></h1>
-<p class="note">Runs: ${formatRunCounts(sumCounts(tests))}${duration}${commitSuffix(nightly)}</p>
+<p class="note">Runs: ${formatRunCounts(sumCounts(tests), valid)}${duration}${commitSuffix(nightly)}</p>
 </header>`;
 }
 
@@ -64,7 +64,7 @@ function warningsSection({ warnings }: NightlyRecord): Content {
 <ul class="tests">${warnings.map((warning) => html`<li>${warning}</li>`)}</ul></section>`;
 }
 
-function testsSection({ tests, skippedTests }: NightlyRecord): Html {
+function testsSection({ tests, skippedTests, valid: verdict }: NightlyRecord): Html {
   const items = tests.map(({ name, counts, reports }) => {
     const links = reports
       .slice(0, maxReportLinks)
@@ -72,7 +72,7 @@ function testsSection({ tests, skippedTests }: NightlyRecord): Html {
         ({ seed, valid, path }) =>
           html` <a class="nowrap" href="${linkTo(path)}">${verdictSymbol(valid)} seed ${seed}</a>`,
       );
-    return html`<li>${name}: <b>${formatRunCounts(counts)}</b>${links}</li>`;
+    return html`<li>${name}: <b>${formatRunCounts(counts, verdict)}</b>${links}</li>`;
   });
   const skipped = skippedTests.map((name) => html`<li>${name}: <b>not run</b></li>`);
   return html`<details class="others"><summary>${plural(tests.length, 'test')}, with reports</summary>

@@ -16,7 +16,7 @@ export function renderNightlySummary(nightly: NightlyRecord): string {
   const facts = [
     formatTimestamp(startedAt) + commitSuffix(nightly),
     plural(tests.length, 'test'),
-    `runs: ${formatRunCounts(sumCounts(tests))}`,
+    `runs: ${formatRunCounts(sumCounts(tests), valid)}`,
   ];
   const parts = [verdictHeading(valid, truncateText(summary, 600)), escapeMarkdown(facts.join(' · '))];
 
@@ -29,7 +29,7 @@ export function renderNightlySummary(nightly: NightlyRecord): string {
     parts.push('### Warnings', lines.join('\n'));
   }
   if (coverage.length > 0) {
-    parts.push(`Reached ${formatCoverage(coverage)}.`);
+    parts.push(`The runs tested ${formatCoverage(coverage)}.`);
   }
 
   parts.push('See `index.html` in the folder of this nightly run for all tests, run reports and trends.');
@@ -40,7 +40,7 @@ export function renderFailure(failure: LedgerEntry): string {
   const report = reportOf(failure);
   const facts = failureFacts(failure).concat(report === null ? [] : [['report', report]]);
   return [
-    `### ${failure.state}: ${escapeMarkdown(titleOf(failure))}`,
+    `### ${failure.state} failure: ${escapeMarkdown(titleOf(failure))}`,
     facts.map(([label, text]) => `- **${label}:** ${escapeMarkdown(text)}`).join('\n'),
     ...(failure.state === 'fixed' ? [] : [codeBlock(reproduceCommand(failure))]),
   ].join('\n\n');

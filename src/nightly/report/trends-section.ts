@@ -72,7 +72,7 @@ function tableRow(nightly: PastNightly, page: string | null): Html {
   const verdictCell = html`<td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>`;
   const recoveryCell = html`<td class="num" data-label="median recovery">${recovery}</td>`;
   return html`<tr><td class="nowrap">${date}</td>${verdictCell}
-<td class="code">${commit}</td><td>${formatRunCounts(counts)}</td>${recoveryCell}
+<td class="code">${commit}</td><td>${formatRunCounts(counts, valid)}</td>${recoveryCell}
 <td class="wide">${formatStates(failures)}</td></tr>
 `;
 }

@@ -55,3 +55,12 @@ export interface PassedRuns {
 export function effectiveFaultsOf(situations: readonly SituationCount[] = []): readonly string[] {
   return situations.flatMap(({ kind, name, runs }) => (kind === 'fault' && runs > 0 ? name : [])).sort();
 }
+
+/** Users read these names for the kinds of situations, in the singular and the plural. */
+export const situationNouns: Readonly<Record<Situation['kind'], readonly [string, string]>> = {
+  workload: ['workload', 'workloads'],
+  fault: ['kind of fault', 'kinds of faults'],
+  scenario: ['fault scenario', 'fault scenarios'],
+  'hard-case': ['scripted hard case', 'scripted hard cases'],
+  'rare-state': ['rare protocol state', 'rare protocol states'],
+};

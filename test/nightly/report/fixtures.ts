@@ -71,7 +71,7 @@ export function failingNightly(): NightlyRecord {
   return {
     ...nightly,
     valid: false,
-    summary: '1 new, 1 ongoing.',
+    summary: '1 new failure, 1 ongoing failure.',
     warnings: ['1 test did not run'],
     tests: [overloaded, ...others, lossy, alsoLossy, planted],
     failures: [

@@ -35,7 +35,7 @@ describe('a nightly run with failures', () => {
       'raft: 3 lost',
       'Runs without a verdict',
       'Warnings',
-      'Not reached in the last 7 nightly runs 1 rare state: split vote',
+      'Not tested in the last 7 nightly runs 1 rare protocol state: split vote',
       '26 tests, with',
       'last 31',
     ];
@@ -49,7 +49,7 @@ describe('a nightly run with failures', () => {
     expect(xml).toContain('tests="26" failures="3" errors="1"');
     expect(xml).toContain('message="redis: 3 stale-read anomalies (13 valid, 7 INVALID)"');
     const summary = renderNightlySummary(failingNightly());
-    expect(summary).toMatch(/^## ❌ INVALID: 1 new, 1 ongoing/);
+    expect(summary).toMatch(/^## ❌ INVALID: 1 new failure, 1 ongoing/);
     expect(summary).toMatchSnapshot();
   });
 });
