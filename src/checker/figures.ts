@@ -19,9 +19,18 @@ export function describeThroughput({ throughput, ok }: HistoryStats): string | n
   return throughput === null || throughput > ok ? null : `${formatCount(Number(throughput.toPrecision(3)))} ok/s`;
 }
 
+/**
+ * Whether a history's times can be shown as seconds and durations. Times such as 20 and 40 order
+ * the operations, but as nanoseconds they would all be rounded to zero.
+ */
+export function hasMeasurableTimes({ durationNs }: HistoryStats): boolean {
+  return (durationNs ?? 0) >= 1e6;
+}
+
 /** Such as `p50 3.1 ms, p95 8 ms, p99 120 ms, max 1.2 s`. Null if the history shows no latency. */
-export function describeLatency({ latencyNs }: HistoryStats): string | null {
-  if (latencyNs === null) {
+export function describeLatency(stats: HistoryStats): string | null {
+  const { latencyNs } = stats;
+  if (latencyNs === null || !hasMeasurableTimes(stats)) {
     return null;
   }
   return Object.entries(latencyNs)

@@ -60,6 +60,8 @@ export interface ReadOptions {
   readonly isPartial?: boolean;
   /** The maximum clock skew between the machines that wrote the file. */
   readonly clockErrorNs?: number;
+  /** Whether operations get a `fileTime`. Those of a stored run need none. */
+  readonly keepsFileTimes?: boolean;
 }
 
 interface BuilderOptions extends ReadOptions {
@@ -84,6 +86,7 @@ export class HistoryBuilder {
   readonly #renamer: Renamer;
   readonly #isPartial: boolean;
   readonly #clockErrorNs: number;
+  readonly #keepsFileTimes: boolean;
   readonly #allowsAnnotations: boolean;
   readonly #ignoredFields = new Set<string>();
   /**
@@ -126,6 +129,7 @@ export class HistoryBuilder {
     this.#renamer = new Renamer(options.renaming);
     this.#isPartial = options.isPartial ?? false;
     this.#clockErrorNs = options.clockErrorNs ?? 0;
+    this.#keepsFileTimes = options.keepsFileTimes ?? false;
     this.#allowsAnnotations = options.allowsAnnotations ?? false;
   }
 
@@ -371,6 +375,9 @@ export class HistoryBuilder {
       this.#changeTimescale(timestamp);
     }
     operation.time = this.#timescale.toNs(timestamp);
+    if (this.#keepsFileTimes) {
+      operation.fileTime = typeof time === 'number' ? time : String(time);
+    }
   }
 
   /**

@@ -38,6 +38,8 @@ export interface Operation {
   readonly index: number;
   /** Nanoseconds since the start of the run. Some files from other tools have no timestamps. */
   readonly time?: number;
+  /** The time as the user's file has it. Messages quote it, so that it can be found there. */
+  readonly fileTime?: number | string;
   readonly type: OperationType;
   /** The client's number or name, or `nemesis`. */
   readonly process: number | string;

@@ -2,7 +2,7 @@ import { formatCount, plural, truncateText } from '../base/format.ts';
 import { isRecord } from '../base/value-checks.ts';
 import type { FaultRecord, Validity } from '../checker/verdict.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
-import type { DeliveriesValue } from '../history/operation.ts';
+import type { DeliveriesValue, Operation } from '../history/operation.ts';
 
 /**
  * Returns the verdict as a word. INVALID is in capitals so that a failure stands out even to
@@ -21,6 +21,11 @@ export function verdictLabel(valid: Validity): string {
  */
 export function formatTime(ns: number | undefined): string {
   return ns === undefined ? '–' : `${(ns / 1e9).toFixed(3)} s`;
+}
+
+/** Formats the time of an operation. That of a user's file is quoted as it is written there. */
+export function formatTimeOf(operation: Operation | null): string {
+  return String(operation?.fileTime ?? formatTime(operation?.time));
 }
 
 export function faultPeriod({ startTime, endTime }: FaultRecord): string {

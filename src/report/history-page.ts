@@ -1,4 +1,5 @@
 import { plural } from '../base/format.ts';
+import { hasMeasurableTimes } from '../checker/figures.ts';
 import { copyableCommand } from './command.ts';
 import { renderDocument } from './document.ts';
 import { verdictLabel } from './format.ts';
@@ -20,15 +21,16 @@ import { buildTimeline } from './timeline/timeline.ts';
  * Renders the page that `raft-chaos check --report` writes for an imported history, meaning one
  * that `raft-chaos run` did not record.
  */
-export function renderHistoryReport(input: ImportedHistory): string {
+export function renderHistoryReport(history: ImportedHistory): string {
+  // A page without a time axis has only the list of operations, which quotes the file's times.
+  const hasTimes = hasMeasurableTimes(history.results.stats);
+  const input = hasTimes ? history : { ...history, operations: history.operations.map(({ time: _, ...rest }) => rest) };
   const { name, format, command, results, operations, warnings, shrunkFrom } = input;
   const pairs = clientOperations(operations);
   const timeline = buildTimeline(input);
   const findings = findingsSection(input, timeline);
   const checks = checksSection(results, noteList('Warnings about the file', warnings));
 
-  // Without timestamps there is no time axis, so the page has only the list of operations.
-  const hasTimes = operations.some(({ time }) => time !== undefined);
   const rows = operationsPanel(input, name);
   const timed = html`${overview(timeline, results.outages)}
 <div id="panels">${rows}${chartsSection(results, pairs, timeline)}</div>

@@ -189,7 +189,12 @@ export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }
     '--rename',
     rename.map((pair) => pair.replace(/\s*=\s*/, '=')),
   );
-  return { renaming: new Map(Object.entries(pairs)), isPartial: partial, clockErrorNs: 1e6 * clockErrorMs };
+  return {
+    renaming: new Map(Object.entries(pairs)),
+    isPartial: partial,
+    clockErrorNs: 1e6 * clockErrorMs,
+    keepsFileTimes: true,
+  };
 }
 
 /**

@@ -131,7 +131,7 @@ export class RowList {
 
   #cell({ time, end, cells }: Row, column: string): Content {
     const value = cells[column] ?? '';
-    if (column === 'time') {
+    if (column === 'time' && value === '') {
       return time === null ? 'unknown' : formatTime(time);
     }
     if (column === 'outcome') {

@@ -103,8 +103,9 @@ export function describeDoubleAcquire(
   }
 
   const digits = digitsToTellApart(acquiredAt - heldSince);
-  const seconds = (ns: number): string => `${(ns / 1e9).toFixed(digits)} s`;
-  return `${grant} at ${seconds(acquiredAt)}, while ${holder} had held it since ${seconds(heldSince)}.`;
+  const when = ({ completion }: Pair, ns: number): string =>
+    completion?.fileTime === undefined ? `${(ns / 1e9).toFixed(digits)} s` : `time ${completion.fileTime}`;
+  return `${grant} at ${when(second, acquiredAt)}, while ${holder} had held it since ${when(first, heldSince)}.`;
 }
 
 /** How many decimals of a second it takes to show that two times differ by `gapNs`. */

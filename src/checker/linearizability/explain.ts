@@ -289,6 +289,9 @@ function describeSource(origin: Provenance | null, reader: Pair): string {
  * if there is no timestamp.
  */
 function formatTime(operation: Operation | null, digits = 3): string {
+  if (operation?.fileTime !== undefined) {
+    return ` at time ${operation.fileTime}`;
+  }
   return operation?.time === undefined ? '' : ` at ${(operation.time / 1e9).toFixed(digits)} s`;
 }
 

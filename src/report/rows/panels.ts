@@ -97,6 +97,7 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
     end: seconds(completion?.time) ?? undefined,
     cells: {
       number: indices.map((index) => `#${index}`).join(', '),
+      ...(invocation.fileTime !== undefined && { time: shortName(invocation.fileTime) }),
       duration: latencyNs === null ? '' : formatDuration(latencyNs),
       client: shortName(sessionOf(invocation)),
       node: shortName(nodeOf(pair)),

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { plural, truncateText } from '../../base/format.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { indicesOf, nodeOf, type Operation, type Pair, pairOperations, sessionOf } from '../../history/operation.ts';
-import { formatTime, previewValue } from '../format.ts';
+import { formatTimeOf, previewValue } from '../format.ts';
 import { type Html, html } from '../html.ts';
 import { describeLogRequest, describeLogResult, logHighlights } from '../log/log-text.ts';
 import { formatTransaction } from '../micro-operations.ts';
@@ -112,11 +112,11 @@ function outcomeLabel({ completion }: Pair): Html {
 }
 
 function timeRange({ invocation, completion }: Pair): Html | null {
-  if (invocation.time === undefined) {
+  if ((invocation.fileTime ?? invocation.time) === undefined) {
     return null;
   }
-  const start = formatTime(invocation.time);
-  return completion === null ? html`${start}` : html`${start} – <br>${formatTime(completion.time)}`;
+  const start = formatTimeOf(invocation);
+  return completion === null ? html`${start}` : html`${start} – <br>${formatTimeOf(completion)}`;
 }
 
 /**

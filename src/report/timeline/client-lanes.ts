@@ -7,7 +7,7 @@ import { isRecord } from '../../base/value-checks.ts';
 import { truncateMiddle } from '../../checker/linearizability/values.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import { type Operation, type Pair, recordedPosition } from '../../history/operation.ts';
-import { formatTime, previewValue } from '../format.ts';
+import { formatTimeOf, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { describeClient, type PairLookup } from '../sections/cited-operations.ts';
@@ -213,7 +213,9 @@ function operationCell(operation: LaneOperation, columns: number): Html {
 function tooltip({ pair: { invocation, completion }, step }: LaneOperation): string {
   const { index } = completion ?? invocation;
   const times =
-    invocation.time === undefined ? '' : `, ${formatTime(invocation.time)} – ${formatTime(completion?.time)}`;
+    (invocation.fileTime ?? invocation.time) === undefined
+      ? ''
+      : `, ${formatTimeOf(invocation)} – ${formatTimeOf(completion)}`;
   const outcome = completion?.type ?? 'open';
   const state = step === null ? '' : `; the state after it is ${step.state}`;
   return `operation ${index}${times}, ${outcome}${state}`;

@@ -37,6 +37,20 @@ const stale = historyOf(...write(1), ...write(2), ...read(1));
 const xssPayload = `</script><img src=x onerror="document.title='broken'">`;
 
 describe('check --report', () => {
+  it.each<[string, (time: number) => number | string]>([
+    ['small integers', (time) => time],
+    ['Unix milliseconds', (time) => 1_700_000_000_000 + time],
+    ['dates', (time) => `2026-01-31T12:00:00.0${time}Z`],
+  ])('quotes times as the file has them: %s', async (kind, at) => {
+    const calls = [...write(1), ...write(2), ...read(1)].map((each, index) => ({ ...each, time: at(10 + 10 * index) }));
+    const { stdout, page } = await report(historyOf(...calls), inDirectory);
+    expect(textOf(stdout)).toContain(`had completed at time ${at(40)}, before it began at time ${at(50)}`);
+    expect(textOf(page)).toContain(`${at(30)} – ${at(40)}`);
+    if (kind === 'small integers') {
+      expect(stdout + textOf(page)).not.toMatch(/0\.000 s| 0 ms/);
+    }
+  });
+
   it('shows the longest linearizable prefix, and the operation that cannot follow it', async () => {
     const { status, stdout, page } = await report(stale, inDirectory);
     expect([status, stdout.slice(0, 7)]).toEqual([1, 'INVALID']);
