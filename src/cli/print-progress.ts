@@ -56,7 +56,9 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         ended = event.result;
         return printRunError(terminal, ended);
       case 'swarm-start':
-        return terminal.setStatus(`starting ${Math.round(event.elapsedMs / 1000)} s: the first runs load the code`);
+        return terminal.setStatus(
+          `starting ${Math.round(event.elapsedMs / 1000)} s: the simulator is loading, and no run has ended yet`,
+        );
       case 'swarm':
         isSwarm = true;
         return terminal.setStatus(describeSwarmStatus(event.counts));
@@ -65,9 +67,10 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
       case 'batch':
         if (event.batch.test !== test) {
           test = event.batch.test;
-          terminal.logText(`runs of ${test}:`);
+          terminal.log('');
+          terminal.logText(`test: ${test}`);
         }
-        return printBatch(terminal, event.batch);
+        return terminal.logText(describeBatch(event.batch));
     }
   };
 }
@@ -132,14 +135,17 @@ function describeSwarmStatus({ completed, requested, invalid }: SwarmCounts): st
   return completed === requested ? '' : `${formatCount(completed)} of ${plural(requested, 'run')} done${failures}`;
 }
 
-function printBatch(terminal: Terminal, { variant, valid, invalid, runs, inconclusive }: BatchRecord): void {
+function describeBatch({ variant, valid, invalid, runs, inconclusive }: BatchRecord): string {
   const unchecked = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
+  const total = valid + invalid + unchecked;
+  if (total === 0) {
+    return 'time ran out during a run, which is not counted';
+  }
   const counts = formatRunCounts({ valid, invalid, inconclusive: unchecked });
-  const outcome = valid + invalid + unchecked === 0 ? 'stopped before a verdict, because time ran out' : counts;
-  const labels = [
-    variant && `${variant.workload} workload`,
+  const lines = [
+    `${plural(total, 'run')}${variant ? ` of the ${variant.workload} workload` : ''}: ${counts}`,
     variant?.scenario && `scenario ${describeScenario(variant.scenario)}`,
-  ].filter(Boolean);
-  const detail = runs.find((run) => run.valid === false)?.summary ?? inconclusive[0]?.sentence;
-  terminal.logText(`  ${[outcome, ...labels].join(' · ')}${detail === undefined ? '' : `\n  ${detail}`}`);
+    runs.find((run) => run.valid === false)?.summary ?? inconclusive[0]?.sentence,
+  ];
+  return lines.filter(Boolean).join('\n');
 }

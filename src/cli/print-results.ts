@@ -162,7 +162,7 @@ function describeTested({ situations, firstSeed, livenessChecked, verified }: Sw
     return names.map((name) => `the ${kind} "${name}"`);
   });
   const lines = [
-    formatList([...reached, `seeds from ${firstSeed} up`]),
+    [...reached, `seeds from ${firstSeed} up`].join(', '),
     livenessChecked > 0 && `in ${plural(livenessChecked, 'run')}, whether clients are served during a fault`,
     verified > 0 && `determinism, by repeating ${plural(verified, 'run')} and getting the same history`,
   ];

@@ -95,7 +95,7 @@ function isColumnUsed(column: string, faults: PanelData['faults'], entries: read
     case 'faults':
       return faults.length > 0;
     case 'time':
-      return entries.some(({ time }) => time !== null);
+      return entries.some(({ time, cells }) => time !== null || 'time' in cells);
     default:
       return entries.some(({ cells }) => cells[column]?.length);
   }

@@ -59,7 +59,7 @@ export const scenarios: readonly Scenario[] = [
   // Single runs, and series in Docker, from general to specialized. Nightly runs use that order.
   {
     name: 'standard',
-    summary: "the default faults; a replicated system sets their pace, and gets Raft's hard cases",
+    summary: "the default faults and, for a replicated system, Raft's hard cases",
     mode: 'single',
     weight: 1,
     plan: standard,
@@ -108,7 +108,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'catch-up',
-    summary: 'each node in turn falls far behind, and returns to many readers',
+    summary: 'each node in turn falls far behind, and gets many reads while it catches up',
     mode: 'single',
     needs: ['docker', 'replicas'],
     weight: 1,
@@ -134,7 +134,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'pending-requests',
-    summary: 'leaders are deposed during a transfer or a membership change, are repaired, and lead again',
+    summary: 'leaders are deposed during a transfer or a membership change, catch up, and lead again',
     mode: 'single',
     needs: ['docker', 'status'],
     weight: 1,
@@ -142,7 +142,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'snapshot-repairs',
-    summary: 'snapshots meet stale entries; then their receiver is needed',
+    summary: 'a node with stale entries gets a snapshot, and is then needed for a majority',
     mode: 'single',
     needs: ['docker', 'status'],
     weight: 1,
@@ -150,7 +150,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'interrupted-snapshots',
-    summary: 'the receiver of a snapshot is hit halfway through the transfer, and is then needed',
+    summary: 'a fault interrupts a snapshot transfer, and its receiver is then needed for a majority',
     mode: 'single',
     needs: ['docker', 'status'],
     weight: 1,
@@ -190,7 +190,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'hard-cases',
-    summary: "Raft's hard cases, played with partitions, pauses and kills at the cluster's pace",
+    summary: "Raft's hard cases, provoked one after another with partitions, pauses and kills",
     mode: 'swarm',
     applies: allowsHardCases,
     weight: 10,
@@ -198,7 +198,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     name: 'repairs',
-    summary: 'leaders are deposed with pending requests or stale entries, are repaired, and are then needed',
+    summary: 'leaders are deposed with pending requests or stale entries, catch up, and are then needed for a majority',
     mode: 'swarm',
     needs: ['status'],
     weight: 2,

@@ -84,8 +84,11 @@ function aboutSection({ machines, versions, command }: NightlyRecord): Html {
     const count = machines.filter((other) => other === machine).length;
     return [count === 1 ? 'machine' : plural(count, 'shard'), machine];
   });
-  const versionFacts = Object.entries(versions).map(([name, value]) => [name === 'program' ? 'build hash' : name, value]);
-  const facts = [...machineFacts, ...versionFacts, ['command', command]];
+  const versionFacts = Object.entries(versions).map(([name, value]): [string, string] => [
+    name === 'program' ? 'build hash' : name,
+    value,
+  ]);
+  const facts: [string, string][] = [...machineFacts, ...versionFacts, ['command', command]];
   const entries = facts.map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`);
   return html`<section aria-labelledby="about-title"><h2 id="about-title">About this nightly run</h2>
 <dl class="environment">${entries}</dl></section>`;

@@ -1,4 +1,5 @@
 import { formatDuration, plural, truncateText } from '../../base/format.ts';
+import { hasMeasurableTimes } from '../../checker/figures.ts';
 import { checkMarks, type Validity } from '../../checker/verdict.ts';
 import { describeNodes } from '../../controller/spec/run-spec.ts';
 import type { TestRecord } from '../../controller/store/run-folder.ts';
@@ -30,7 +31,7 @@ export function verdictHeader(
   const { valid, stats, faults } = results;
   const { operations, durationNs } = stats;
   const size = [
-    ...(durationNs === null ? [] : [formatDuration(durationNs)]),
+    ...(hasMeasurableTimes(stats) ? [formatDuration(durationNs!)] : []),
     plural(operations, 'operation'),
     plural(faults.length, 'fault'),
   ];
