@@ -87,7 +87,9 @@ export function isBudgetExhausted(budget: Budget): boolean {
   return budget.workLimitReached?.() === true || budget.deadlineReached();
 }
 
-/** Whether the engine refused to enlarge a collection, such as a Map beyond 2^24 entries. */
+/**
+ * Whether the JavaScript engine refused to enlarge a collection, such as a Map beyond 2^24 entries.
+ */
 export function isSizeLimitError(thrown: unknown): thrown is RangeError {
   const messages = /maximum size exceeded|allocation failed|Invalid (string|array|typed array) length/;
   return thrown instanceof RangeError && messages.test(thrown.message);

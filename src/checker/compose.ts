@@ -171,7 +171,8 @@ const verdictPhrases = { true: 'are valid', false: 'are invalid', unknown: 'coul
 /** Says how many keys have the overall verdict, and quotes the reason of one. */
 function describeKeys(all: readonly KeyResult[], valid: Validity): string {
   const matching = all.filter(({ result }) => result.valid === valid);
-  // Quote the key that converged last, because the history has converged only once that key has.
+  // If the results say how long replicas took to converge, quote the slowest key, because the
+  // history has converged only once that key has.
   const slowestFirst = matching.toSorted(
     (a, b) => numericStat(b, 'convergedAfterNs') - numericStat(a, 'convergedAfterNs'),
   );

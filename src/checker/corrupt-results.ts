@@ -2,10 +2,16 @@ import { plural } from '../base/format.ts';
 import { clientPairs, type Operation } from '../history/operation.ts';
 import { AnomalyCollector, type CheckerResult } from './verdict.ts';
 
-/** The error code of a malformed result, from a client that had returned well-formed data. */
+/**
+ * The error code of an operation whose result was malformed, although the client had returned
+ * well-formed results before.
+ */
 export const corruptResultCode = 'corrupt-result';
 
-/** No fault excuses a corrupt result. Returns null if there is none. */
+/**
+ * Reports each operation with a corrupt result as an anomaly, even if a fault was active at the
+ * time. Returns null if the history has no such operation.
+ */
 export function checkCorruptResults(history: readonly Operation[]): CheckerResult | null {
   if (!history.some(({ error }) => error?.code === corruptResultCode)) {
     return null;

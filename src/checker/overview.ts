@@ -72,7 +72,7 @@ export class Overview {
    * healing of all faults.
    */
   hasSucceededBeforeHeal = false;
-  /** See `HistoryStats.acknowledged`. */
+  /** The number of acknowledged writes (see `HistoryStats.acknowledged`). */
   acknowledged = 0;
 
   /** The timestamp of each operation, by index. */
@@ -115,7 +115,10 @@ export class Overview {
    * been read.
    */
   #healedIndex = Number.POSITIVE_INFINITY;
-  /** Whether the closing phase or the final restart has begun. Their pauses are no outages. */
+  /**
+   * Whether the closing phase or the final restart has begun. Later requests are not used to find
+   * outages, because these phases interrupt the load on purpose.
+   */
   #isClosing = false;
   #hasNemesisInvocations = false;
   /**
@@ -151,7 +154,8 @@ export class Overview {
     if (isEvent(operation, 'closing') || isEvent(operation, 'final-restart')) {
       this.#isClosing = true;
     }
-    // Traces are checked after the run, but a violation belongs to the faults of its own time.
+    // A violation in a trace is added to the history only after the run. Use the time at which it
+    // occurred, so that it is associated with the faults of that moment.
     if (isEventEnd(operation, 'broken-rule') && typeof operation.value.timeNs === 'number') {
       this.times.set(operation.index, operation.value.timeNs);
     }
@@ -222,7 +226,9 @@ export class Overview {
     if (this.#traits.outcomeOf(completion) === 'declined') {
       this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
     }
-    // A failed comparison is a result, whereas a client may be wrong about an abort.
+    // Remember failures that the client may have misjudged as having had no effect. A declined
+    // operation, such as a failed compare-and-set, is a definite result and is left out. An aborted
+    // transaction is kept, because the client may be wrong about the abort.
     const { access, declines = [] } = this.#traits.of(completion);
     if (error === undefined || (access !== 'transaction' && declines.includes(error.code))) {
       return;
@@ -244,7 +250,8 @@ export class Overview {
 
   /** A fault is active from the moment its injection completes until healing begins. */
   #trackFaults(operation: Operation): void {
-    // Jepsen's nemesis has no invocations, so its faults would never end here.
+    // Do not track faults in Jepsen's histories. Its nemesis records no invocations, so the start
+    // of healing would never be seen.
     this.#hasNemesisInvocations ||= operation.type === 'invoke';
     const event = faultEventOf(operation);
     if (event?.phase === 'injected' && this.#hasNemesisInvocations) {

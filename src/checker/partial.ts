@@ -19,7 +19,7 @@ export function dropPreexistingValues(history: readonly Operation[]): {
   const pairs = clientPairs(history);
   const written = writtenValueIds(pairs);
   const isPreexisting: IsPreexisting = (key, value) => !isMissing(value) && !written.has(idOf(key, value));
-  // A cas may become a write, which needs the name that this history's model knows.
+  // `rewriteCall` may turn a cas into a write. Use the name for writes that fits this history.
   const writeName = pairs.some(({ invocation: { f } }) => f === 'get' || f === 'put') ? 'put' : 'write';
 
   const operations = [...history];

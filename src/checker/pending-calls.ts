@@ -15,7 +15,8 @@ export class PendingCalls<Value> {
   /** Returns and forgets the value of the call that this operation completes, if any. */
   complete({ process, type }: Operation): Value | undefined {
     const value = this.#byProcess.get(process);
-    // Deletions make a Map reallocate its table, so only a process that has retired is deleted.
+    // Deleting entries makes a Map reallocate its table. So delete an entry only after an `info`
+    // completion, when the process never makes another call.
     if (type === 'info') {
       this.#byProcess.delete(process);
     } else {

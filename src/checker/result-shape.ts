@@ -1,5 +1,4 @@
-// The shape of a `CheckerResult`, for results that the compiler cannot vouch for: those of a user's
-// checker, and those in a stored run.
+// Validates a `CheckerResult` at runtime, if it comes from a user's checker or from a stored run.
 
 import * as v from 'valibot';
 import { foundText, isRecord } from '../base/value-checks.ts';

@@ -1,6 +1,6 @@
 /**
- * A growable list of times or durations. It is stored outside the JavaScript heap, where millions
- * of them would also multiply the garbage that V8 allows itself.
+ * A growable list of times or durations. It is stored outside the JavaScript heap, because V8 lets
+ * garbage accumulate in proportion to the heap's size.
  */
 export class TimeList {
   #items = new Float64Array(8);
@@ -19,7 +19,10 @@ export class TimeList {
     return this.#length;
   }
 
-  /** Sets a time, also beyond the end. Those that are left out are undefined for `at`. */
+  /**
+   * Sets the time at an index, and extends the list if necessary. `at` returns undefined for any
+   * index that this skips.
+   */
   set(index: number, time: number): void {
     while (this.#length <= index) {
       this.push(Number.NaN);

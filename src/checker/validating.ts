@@ -1,6 +1,7 @@
-// The public versions of the functions that take a history. Checkers trust their input, so each is
-// wrapped here in the validation that files get, which throws a `bad-history` UsageError. The rest
-// of `src` has valid histories already, and imports the originals.
+// The public versions of the functions that take a history. Checkers trust their input, so each
+// wrapper first validates the history in the same way as a history file, and throws a `bad-history`
+// UsageError if it is malformed. The rest of `src` already has valid histories, and imports the
+// unwrapped functions.
 
 import { type HistoryInput, validateHistory, validateStream } from '../history/in-memory.ts';
 import * as pairing from '../history/operation.ts';
@@ -82,7 +83,10 @@ function streamingOneKey<Rest extends unknown[], Result>(read: Reader<Iterable<O
   return (history: HistoryInput, ...rest: Rest) => read(requireOneKey(validateStream(history)), ...rest);
 }
 
-/** A checker of one object does not look at keys, and would mix up two objects. */
+/**
+ * Passes the operations through, and throws if they have more than one key. A checker for a single
+ * object ignores keys, and would otherwise mix up different objects.
+ */
 function* requireOneKey(history: Iterable<Operation>): Generator<Operation> {
   let firstKey: Operation['key'];
   for (const operation of history) {

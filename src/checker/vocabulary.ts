@@ -12,7 +12,10 @@ export interface Vocabulary {
    * began.
    */
   readonly needsInvocations: boolean;
-  /** Set if the checker would not verify that a read marked `final` is complete. */
+  /**
+   * Set if the checker refuses reads that are marked `final`, because it would not verify that they
+   * contain all acknowledged writes.
+   */
   readonly refusesFinal?: true;
   /** Whether the checker honours the `version` of a completion. If not, it refuses the field. */
   readonly checksVersions?: boolean;
@@ -67,7 +70,8 @@ export function validatedCalls(history: readonly Operation[], vocabulary: Vocabu
 
 function rejectFinalReads(history: readonly Operation[], { name }: Vocabulary): void {
   const marked = history.find(({ final }) => final);
-  // A run marks the reads of its wait for convergence, which another of its checkers judges.
+  // Allow `final` marks if the history has a `convergence` event. The harness then set them itself,
+  // and another of the run's checkers verifies those reads.
   if (marked !== undefined && !history.some((operation) => isEvent(operation, 'convergence'))) {
     const remedy = 'Use another checker, or drop the field with --rename final= (in EDN: final?=).';
     throw new RejectedOperationError(marked, `${name} does not check that final reads are complete`, remedy);

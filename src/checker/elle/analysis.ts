@@ -33,7 +33,10 @@ export type OrderVerdict =
   | { readonly kind: 'violated'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly reason: string };
 
-/** A read that lacks a write, but shows that of a transaction that began after it had ended. */
+/**
+ * Evidence that an acknowledged write was lost: `read` lacks the write, but shows a write of
+ * `laterWriter`, a transaction that began after the acknowledgement.
+ */
 export interface SkippedWrite {
   readonly read: number;
   readonly laterWriter: number;
@@ -61,7 +64,10 @@ export interface Analysis {
    * reads then prove nothing.
    */
   survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
-  /** Returns the acknowledged writes that later ones prove lost, if real-time order holds. */
+  /**
+   * Returns the acknowledged writes that were lost although later writes survived, each with its
+   * evidence. The evidence counts only if the requested model respects real-time order.
+   */
   skippedWrites?(): ReadonlyMap<number, SkippedWrite>;
   /** Describes what a read returned, such as `x = [1 2]`. */
   describeRead(read: number): string;

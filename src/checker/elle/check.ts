@@ -86,7 +86,8 @@ interface SearchResults {
 function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerResult {
   const found = scanForAnomalies(analysis, request);
   const searches = runSearches(analysis, request, found);
-  // An append that its list has grown past also forms a cycle, but a loss is the plainer account.
+  // If a list lacks an acknowledged append but has later appends, report the append as lost. It
+  // also causes a real-time cycle, but a lost write is easier to understand.
   const maySkip = found.violations.total > 0 && request.forbidden.has('G0-realtime');
   const skipped = maySkip ? analysis.skippedWrites?.() : undefined;
   const durability = request.hasModel ? checkDurability(analysis, skipped) : null;
@@ -176,8 +177,8 @@ interface FinishedCheck {
 }
 
 /**
- * Returns the figures of a result. Those that do not apply are absent, not undefined, because
- * reports list all keys.
+ * Returns the `stats` of a result. Fields that do not apply are omitted rather than undefined,
+ * because reports list every field.
  */
 function collectStats({ analysis, request, found, cycles, durability }: FinishedCheck) {
   const boundary = boundaryOf(found.kinds);
@@ -256,7 +257,7 @@ function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: S
     return `could not rule out ${undecided.join(', ')} in ${component}: ${cause}`;
   }
 
-  // The column has a 0 for each read.
+  // `writes` has an entry for each read or write in the history, which is 0 for a read.
   const hasReads = transactions.writes.includes(0);
   if (!hasReads) {
     return 'no committed transaction read anything, so there is nothing to check';

@@ -26,8 +26,8 @@ export interface Durability {
 
 /**
  * Checks that no acknowledged write is missing at the end, regardless of the isolation model. A
- * write is lost if it is absent from every final read of its key. Keys without a final read are not
- * checked, but their writes are lost if they are among `skipped`.
+ * write is lost if it is absent from every final read of its key. For a key without a final read,
+ * only the writes in `skipped` are reported: these are missing from a read that shows later writes.
  */
 export function checkDurability(analysis: Analysis, skipped?: ReadonlyMap<number, SkippedWrite>): Durability {
   const { transactions } = analysis;
@@ -97,7 +97,10 @@ function describeSkippedWrite(analysis: Analysis, write: number, { read, laterWr
   };
 }
 
-/** Returns the micro-operations of the final reads, for each key. */
+/**
+ * Groups the final reads by key. Each read is given as a micro-operation (mop): the number of a
+ * single read or write within the history's transactions.
+ */
 function finalReadsByKey(transactions: Transactions): Map<number, number[]> {
   const { starts, keys } = transactions;
   const readsOf = new Map<number, number[]>();

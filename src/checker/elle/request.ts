@@ -113,8 +113,8 @@ function needsSessionChecks(name: string): boolean {
 }
 
 /**
- * Returns the time order that a model respects. Every model with a time order forbids the G0 of
- * that scope.
+ * Returns the time order that a model respects: real-time order, process order, or none (`data`). A
+ * model respects an order if it forbids the write cycles (G0) that use that order.
  */
 function scopeOfModel(name: string): Scope {
   const forbidden = anomaliesRuledOutBy([name]);

@@ -321,7 +321,8 @@ class TransactionReader {
   }
 
   /**
-   * Keeps the attempt that began first, because a retry may have begun after a read of the value.
+   * Records a write by a failed transaction. If several wrote the same value, keeps the one that
+   * began first, because a read of the value can only be traced to a write that had already begun.
    */
   #recordFailedWrite(version: number, transaction: number): void {
     const { failedWriters } = this.#versions;

@@ -79,8 +79,8 @@ export class Versions {
   }
 
   /**
-   * Records a write by a transaction that did not fail. It is the version's writer even if a failed
-   * one wrote the same value.
+   * Records a write by a transaction that did not fail. This write counts as the source of the
+   * version even if a failed transaction wrote the same value.
    */
   recordWrite(version: number, microOperation: number): void {
     if (this.writers.at(version) === none) {

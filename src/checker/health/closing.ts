@@ -1,5 +1,13 @@
-// Whether the system served the final reads, and then its ordinary workload. The controller records
-// an `unread` or a `closing` event with what still failed, and this file says since when.
+// Checks that the system works again at the end of a run, when all faults are healed. The
+// controller records the outcome of three steps as events in the history:
+//
+// - `unread`: the final reads did not all succeed.
+// - `closing`: the ordinary workload ran again, in search of a *window*, a period in which no
+//   operation fails. The event has that window, or the operations that kept failing.
+// - `closing-actions`: the operator's actions, such as snapshots, were repeated.
+//
+// The last two steps are the *closing phase*. This file turns the events into verdicts and
+// warnings.
 
 import { formatCount, formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
@@ -13,7 +21,10 @@ import { finalRestartIndex } from './final-restart.ts';
 import type { MachineLoad } from './machine.ts';
 import { noticedFaults } from './timeline.ts';
 
-/** Returns null if all final reads succeeded, and a closing phase, if any, found its window. */
+/**
+ * Reports operations that kept failing during the final reads or the closing phase. Returns null if
+ * all final reads succeeded and the closing phase, if there was one, had a window.
+ */
 export function checkClosing(history: readonly Operation[], machine?: MachineLoad): CheckerResult | null {
   const unread = lastEvent(history, 'unread');
   const closing = lastEvent(history, 'closing');
@@ -28,7 +39,10 @@ export function checkClosing(history: readonly Operation[], machine?: MachineLoa
   return null;
 }
 
-/** Returns null unless an operator's action that had worked was still failing in the end. */
+/**
+ * Reports an operator's action that worked earlier in the run but kept failing in the closing
+ * phase. Returns null if there is none.
+ */
 export function checkClosingActions(history: readonly Operation[], machine?: MachineLoad): CheckerResult | null {
   const event = lastEvent(history, 'closing-actions');
   const failed = event?.value.find(({ outcome }) => outcome === 'failed' || outcome === 'cut-short');
@@ -41,7 +55,8 @@ export function checkClosingActions(history: readonly Operation[], machine?: Mac
   if (outcome === 'cut-short') {
     return { valid: 'unknown', reason: `${reason}, when the closing phase was cut short`, anomalies: [] };
   }
-  // A brief stall cannot explain the failure of every attempt.
+  // An overloaded host excuses the failures only if it stalled for over a quarter of the time,
+  // because a brief stall cannot explain why every attempt failed.
   if ((machine?.stalledNs(endNs - durationNs, endNs) ?? 0) > durationNs / 4) {
     return { valid: 'unknown', reason: `${reason}, but an overloaded host may be the cause`, anomalies: [] };
   }
@@ -50,10 +65,16 @@ export function checkClosingActions(history: readonly Operation[], machine?: Mac
   return { valid: false, reason, anomalies: [anomaly] };
 }
 
-/** A single late failure may be the last broken connection of a pool. */
+/**
+ * How many operations must fail after the recovery timeout to show that the system has not
+ * recovered. A single failure may come from the last broken connection in a pool.
+ */
 export const minLateFailures = 3;
 
-/** A stall of the host can cause an election, or time out requests that were sent after it. */
+/**
+ * How long after a stall of the host a failure may still be due to that stall. For example, a stall
+ * can cause an election, during which later requests time out.
+ */
 const stallAftermathNs = 5e9;
 
 function reportFailures(
@@ -92,14 +113,21 @@ function reportFailures(
   };
 }
 
-/** For a `Refused` without an error code, which may mean that the system is down, or may not. */
+/**
+ * Advice for users whose client threw `Refused` without an error code. The checker cannot tell
+ * whether such a refusal is an outage or a normal response.
+ */
 export const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 function describeShare({ f, node, key, failed, attempted }: FailingOperation): string {
   return `${formatCount(failed)} of ${plural(attempted, 'call')} of ${f}${key === undefined ? '' : ` for ${key}`} on ${node}`;
 }
 
-/** The failures of one kind, back to a series of successes that is ten times their usual gap. */
+/**
+ * Returns the last streak of failures with this operation name, node, key and error code, oldest
+ * first. Successes may be mixed in. Going backwards, the streak ends where ten times as many calls
+ * succeeded in a row as there are calls per failure on average.
+ */
 function lastFailures({ node, f, key, code, failed, attempted }: FailingOperation, history: readonly Operation[]) {
   const traits = traitsOf(history);
   const calls = requestsOf(history)
@@ -123,7 +151,8 @@ function lastFailures({ node, f, key, code, failed, attempted }: FailingOperatio
 }
 
 function describeOnset(first: Request | undefined, history: readonly Operation[]): string[] {
-  // After the final restart, the anomaly names that instead of a fault.
+  // Name no fault if the failures follow the final restart of all nodes, because the anomaly then
+  // names the restart.
   if (first === undefined || finalRestartIndex(history) >= 0) {
     return [];
   }
@@ -132,9 +161,13 @@ function describeOnset(first: Request | undefined, history: readonly Operation[]
   return [`That began at ${formatElapsed(first.endNs)}, ${cause ?? 'before any fault'}.`];
 }
 
-/** Says what the window left open, without counts, so that a swarm can group the sentences. */
+/**
+ * Warns about what a successful closing phase did not test, and about operations that stayed slow.
+ * The warnings contain no counts, so that a swarm can group equal warnings across runs.
+ */
 export function closingWarnings(history: readonly Operation[]): string[] {
-  // A later closing phase has only processes that no fault has hit.
+  // Use the first closing phase. A later one follows the restart of all nodes, so it tests new
+  // processes that no fault has hit.
   const [closing] = eventsOf(history, 'closing');
   if (closing?.value.window == null) {
     return [];
@@ -159,7 +192,10 @@ const reducedLoadWarning =
 const slowdown = 10;
 const slowNs = 250e6;
 
-/** The kinds whose median latency in the closing phase is far above that before the first fault. */
+/**
+ * Returns the names of the operations whose median latency is far higher in the closing phase than
+ * before the first fault.
+ */
 function slowKinds({ time = 0, value }: HarnessEvent<'closing'>, history: readonly Operation[]): string[] {
   const traits = traitsOf(history);
   const successes = requestsOf(history).filter(

@@ -10,20 +10,26 @@ import { noticedFaults } from './timeline.ts';
  * user adds a line of code.
  */
 export interface CrashOrigin {
-  /** The innermost line of the user's code in the error's stack, or else that of a package. */
+  /** The innermost stack frame in the user's code or, if there is none, in a package. */
   readonly source?: string | undefined;
   /** The name of the user's function at that line, unless it is anonymous. */
   readonly function?: string | undefined;
-  /** An origin from a container's output belongs to the crashes that printed this error. */
+  /**
+   * The error's text, if the origin was parsed from a container's output. It matches the origin
+   * with the crashes that printed this error.
+   */
   readonly error?: string | undefined;
   /**
-   * Without a line of the user's, the connection whose event was being handled, such as
-   * `pg's connection to db:5432, opened at src/db.ts:12`.
+   * The connection whose event was being handled, such as `pg's connection to db:5432, opened at
+   * src/db.ts:12`. It is given if the stack has no frame in the user's code.
    */
   readonly connection?: string | undefined;
 }
 
-/** The origins of each node's crashes. Those of a simulation are in the order of the history. */
+/**
+ * The origins of each node's crashes. In a simulation, the nth origin belongs to the node's nth
+ * crash.
+ */
 export type CrashOrigins = ReadonlyMap<string, readonly CrashOrigin[]>;
 
 /**
@@ -73,8 +79,8 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
 type Crash = HarnessEvent<'node-crash'>;
 
 /**
- * Reports the first crash of each node that was its own fault, and that no restart followed. A
- * fault may start the node again, but its later crashes usually follow from the first.
+ * Reports each node's first crash that had no external cause and was not followed by a supervisor's
+ * restart. A nemesis may start the node again, but its later crashes usually follow from the first.
  */
 function crashAnomalies(crashes: readonly Crash[], origins: CrashOrigins | undefined): Anomaly[] {
   const anomalies = new Map<string, Anomaly>();
@@ -110,7 +116,7 @@ function describeRestarts(crashes: readonly NodeCrashValue[]): string {
   return ` It had been restarted ${times}.`;
 }
 
-/** Says why an exit that is no anomaly still prevents a valid verdict. Null if it does not. */
+/** Returns the reason why an exit makes the verdict unknown, or null if it does not. */
 function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]): string | null {
   const { node, cause, exitCode, restart } = value;
   if (cause === 'liveness-probe' && !followsFault(history, time)) {
@@ -121,8 +127,9 @@ function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]
 }
 
 /**
- * Makes a failed check of liveness unknown if a node was killed externally. Nothing says when that
- * outage began or ended: an eviction has a grace period.
+ * Turns a failed liveness check into `unknown` if a node was killed from outside the harness. This
+ * applies to the whole run, because the history does not show when the node became unavailable: a
+ * Kubernetes eviction, for example, begins a grace period before the exit.
  */
 export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
   if (result.valid !== false) {
@@ -139,6 +146,7 @@ export function unlessKilledExternally(result: CheckerResult, history: readonly 
 }
 
 /**
+ * How long after a fault an exit due to a failed liveness probe is still attributed to that fault.
  * By default, Kubernetes takes 30 s to decide that a probe has failed, and gives the process 30 s
  * to exit.
  */

@@ -1,6 +1,8 @@
-// Every error of a service needs an explanation. A 5xx, a lost connection or a timeout under load
-// is an anomaly, unless it is expected or has an excuse. Excuses can be generous,
-// because the check of recovery finds what still fails after the faults.
+// Checks that a service returns no unexplained errors. A 5xx response, a lost connection or a
+// timeout during the workload is an anomaly, unless it matches the system's `expectedErrors` or has
+// an *excuse*, such as a fault at that time or an overloaded host.
+//
+// Excuses can be generous, because the recovery check finds whatever still fails after the faults.
 
 import { formatCount, formatElapsed, plural } from '../../base/format.ts';
 import { isEvent, lastEvent } from '../../history/events.ts';
@@ -14,7 +16,7 @@ import { type Disruption, overlap, withBackoff } from './timeline.ts';
 export interface ServiceRun {
   readonly history: readonly Operation[];
   readonly successes: readonly Request[];
-  /** Without those that the system expects. */
+  /** The failed requests, except those that match the system's `expectedErrors`. */
   readonly failures: readonly FailedRequest[];
   readonly disruptions: readonly Disruption[];
   readonly machine: MachineLoad;
@@ -22,13 +24,20 @@ export interface ServiceRun {
   readonly recoveryNs: number;
 }
 
-/** How long a service may take by default to notice that an optional dependency is away or back. */
+/**
+ * The default time within which a service must notice that an optional dependency, such as a cache,
+ * has become unavailable or available again.
+ */
 export const optionalFailoverMs = 3000;
 
-/** Queues grow gradually, so successes take this share of the timeout before any exceeds it. */
+/**
+ * A service counts as overloaded if a successful request took this fraction of the operation
+ * timeout although no fault disrupted it. Queues grow gradually, so an overload slows requests down
+ * before it makes them time out.
+ */
 const slowRatio = 0.25;
 
-/** A quicker error is not the result of a timeout inside the service. */
+/** A request that failed after at least this long may have hit a timeout inside the service. */
 const minInnerTimeoutNs = 100e6;
 const loadSampleNs = 1e9;
 
@@ -90,7 +99,10 @@ function verdictOf(
   return { valid: true, untested: true, reason: reasons.filter(Boolean).join('; ') };
 }
 
-/** Neither a refusal nor a wait for another client is a failure of the service. */
+/**
+ * Returns the requests that failed during the workload, before the recovery phase. Omits refusals,
+ * and timeouts of operations that may wait for another client, because both are normal.
+ */
 function failuresUnderLoad({ history, failures }: ServiceRun): FailedRequest[] {
   const firstIndex = lastEvent(history, 'first-operations')?.index ?? -1;
   const lastIndex = history.find((operation) => isEvent(operation, 'recovery'))?.index ?? Infinity;
@@ -101,10 +113,11 @@ function failuresUnderLoad({ history, failures }: ServiceRun): FailedRequest[] {
   });
 }
 
-/** Returns a function that names what excuses a failure, or gives null if service was due. */
+/** Returns a function that names the excuse for a failure, or returns null if there is none. */
 function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | null {
   const { history, successes, disruptions, machine, recoveryNs } = run;
-  // A node may be ready for one kind of operation, and still be connecting for another.
+  // Failures are excused while a node is starting. Track the first success per node and operation
+  // name, because a node may serve one kind of operation while it is still connecting for another.
   const routeOf = ({ node, invocation }: Request): string => `${node} ${invocation.f}`;
   const firstServedNs = new Map(successes.toReversed().map((success) => [routeOf(success), success.endNs]));
   const lastServedNs = new Map(successes.map(({ node, endNs }) => [node, endNs]));
@@ -146,7 +159,10 @@ export function mayBeTimeout({ kind, status, sqlState, beginNs, endNs }: FailedR
   return isTimeout || endNs - beginNs >= minInnerTimeoutNs;
 }
 
-/** A slow service may shed load, or hide a timeout, after which its circuit breaker fails fast. */
+/**
+ * Whether a fault that only adds delay can explain a failure. A slow service may shed load with a
+ * 503. And once any request may have timed out, a circuit breaker may fail later requests at once.
+ */
 function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boolean {
   if (isLogicError(failure)) {
     return false;

@@ -5,7 +5,8 @@ import { type CheckerResult, formatList } from '../verdict.ts';
 import { finalRestartIndex } from './final-restart.ts';
 
 /**
- * Reports each final check that found violations as a `final-check` anomaly. The verdict is unknown
+ * Gives the verdict on the system's final checks, which are user-defined checks of its data at the
+ * end of a run. Each check that found violations is a `final-check` anomaly. The verdict is unknown
  * if a check did not run.
  */
 export function checkFinalChecks(history: readonly Operation[]): CheckerResult {

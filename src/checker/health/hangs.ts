@@ -5,8 +5,9 @@ import { traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 
 /**
- * Reports each request or cron job that never ended as a `hang`, unless a half-open connection may
- * be the reason, or its operation may block or is expected to time out. Null if there is none.
+ * Reports a `hang` for each request or cron job that a simulated service never finished. A hang is
+ * excused if a half-open connection may have caused it, or if the client's operation may block or
+ * is expected to time out. Returns null if there is nothing to report.
  */
 export function checkHangs(history: readonly Operation[], expectedErrors: readonly RegExp[]): CheckerResult | null {
   const event = lastEvent(history, 'hangs');
@@ -50,7 +51,10 @@ function isTimeoutExpected({ f }: Operation, expectedErrors: readonly RegExp[]):
   return expectedErrors.some((pattern) => `${f}: timed out`.search(pattern) >= 0);
 }
 
-/** A partition can delay a request until after its operation has timed out. */
+/**
+ * Whether an operation may have sent the request that reached `node` at `arrivedNs`. Its completion
+ * time is ignored, because a partition can delay a request until after the operation has timed out.
+ */
 function mayHaveSent({ invocation }: Pair, node: string, arrivedNs: number): boolean {
   return invocation.node === node && (invocation.time ?? 0) <= arrivedNs;
 }
@@ -59,7 +63,10 @@ const slowConvergenceNs = 120e9;
 const slowConvergenceWarning =
   'the final state was right only after more than two minutes, as when a job or a stale cache entry expires: if that is too late, set convergenceMs';
 
-/** Warns of waits that ended late, or that a half-open connection excuses. */
+/**
+ * Warns if the final state took over two minutes to become correct, and about hangs that were
+ * excused because of a half-open connection.
+ */
 export function waitWarnings(history: readonly Operation[]): string[] {
   const tookLong = (name: 'convergence' | 'final-checks', { index, time = 0 }: Operation): boolean => {
     const start = history.findLast((operation) => operation.index < index && isEventStart(operation, name));
@@ -72,7 +79,10 @@ export function waitWarnings(history: readonly Operation[]): string[] {
   return [...halfOpenWarnings(history), ...(isSlow ? [slowConvergenceWarning] : [])];
 }
 
-/** The sentences name no serving node and no count, so that a swarm can group them. */
+/**
+ * Warns about hangs during which a connection was half-open. The warnings omit counts and the node
+ * that handled the request, so that a swarm can group equal warnings across runs.
+ */
 function halfOpenWarnings(history: readonly Operation[]): string[] {
   const warnings = (lastEvent(history, 'hangs')?.value.hangs ?? [])
     .filter(({ halfOpen }) => halfOpen !== undefined)

@@ -4,7 +4,10 @@ import { faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord, HardCaseRecord } from '../verdict.ts';
 
-/** Extracts the hard cases that a run played. `faults` are those of the same history. */
+/**
+ * Returns the hard cases (scripted sequences of faults) that a history records. Each refers to its
+ * faults by their indices in `faults`, which must come from the same history.
+ */
 export function extractHardCases(history: readonly Operation[], faults: readonly FaultRecord[]): HardCaseRecord[] {
   const names = new Map(history.map((operation) => [operation.index, faultEventOf(operation)?.fault]));
   const indices = new Map(faults.map(({ operations }, index) => [names.get(operations[0]!), index]));

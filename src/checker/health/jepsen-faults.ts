@@ -1,3 +1,5 @@
+// Extracts the faults from a history that Jepsen recorded.
+//
 // Jepsen's nemesis writes two `info` lines for each call: one before it, and one with its result.
 // Nothing links a fault to the call that heals it but their names, which follow conventions:
 //
@@ -43,7 +45,10 @@ export function extractJepsenFaults(operations: readonly Operation[]): FaultReco
   return faults.map(({ start, stop }) => toFaultRecord(start, stop));
 }
 
-/** Calls that heal or only observe. A test ends by healing even what it never broke. */
+/**
+ * Matches the names of calls that heal or only observe. Such a call is never a fault, even without
+ * a matching fault before it, because a Jepsen test ends by healing everything.
+ */
 const harmlessName = /^(?:stop|restart|resume|reset|heal|check)(?:-|$)/;
 
 /** The name of the call that ends the fault `f`, given all the `names` that the test uses. */
@@ -67,7 +72,10 @@ function healerOf(f: string, names: ReadonlySet<string>): string | undefined {
   }
 }
 
-/** The nemesis makes one call at a time, so the two lines of a call are neighbours. */
+/**
+ * Pairs the two history lines of each call. They are adjacent, because the nemesis makes one call
+ * at a time.
+ */
 function pairLines(operations: readonly Operation[]): Pair[] {
   const calls: { readonly invocation: Operation; completion: Operation | null }[] = [];
   for (const operation of operations) {

@@ -1,6 +1,7 @@
 // Searches the nodes' logs for panics, failed assertions and corruption, which clients may never
 // notice. `searchLogs` finds the lines, a run records them, and `checkLogMatches` gives the
-// verdict. Only crash reports and the user's patterns decide it. Other wording gives warnings.
+// verdict. Only `crashPatterns` and the user's patterns make a run invalid. `suspiciousPatterns`
+// only cause warnings.
 
 import { plural } from '../../base/format.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
@@ -114,7 +115,8 @@ export function searchLogs(
         suspicious.set(kind, suspicious.get(kind) ?? entry);
         continue;
       }
-      // One crash prints several matching lines, and repeats them after each restart.
+      // Report only one crash per node, because a crash prints several matching lines, and may
+      // repeat them after each restart.
       if (kind === 'crash' && failing.some((found) => found.kind === kind && found.node === node)) {
         continue;
       }

@@ -4,9 +4,15 @@ import type { Operation } from '../../history/operation.ts';
 import type { MachineLoad } from './machine.ts';
 import { healthyWindows, loadPauses, type Period, timeUnderLoad, withoutPeriods } from './timeline.ts';
 
-/** Operations start at random times, so fewer than this may be halved by chance. */
+/**
+ * The rate is measured only over periods in which at least this many operations are expected.
+ * Operations start at random times, so a smaller count may be halved by chance.
+ */
 const minExpectedOperations = 50;
-/** If a busy machine cost more than this share of the time, more clients would only add to it. */
+/**
+ * If the machine was overloaded for more than this fraction of the time, the warning does not
+ * suggest more clients, which would only add to the load.
+ */
 const maxLostShare = 0.1;
 
 /** Returns a warning if clients started less than half of `rate` operations per second. */
@@ -43,7 +49,10 @@ export function missedRateWarnings(
   return [`clients made only ${made} of ${formatCount(rate)} operations per second${advice}`];
 }
 
-/** A hard case decides which clients may send, and how much. */
+/**
+ * Returns the periods in which hard cases (scripted sequences of faults) ran. They do not count
+ * towards the rate, because the script restricts what clients may send.
+ */
 function hardCasePeriods(history: readonly Operation[]): Period[] {
   const ends = eventsOf(history, 'hard-case');
   return history

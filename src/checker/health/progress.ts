@@ -1,6 +1,7 @@
-// The liveness check during faults. Client operations become `Attempt`s, and each healthy window
-// (see `timeline.ts`) is searched for a long gap between responses. A gap alone proves
-// nothing, because clients may have been idle: several attempts must also have failed in it.
+// The liveness check during faults. A *healthy window* is a period in which the active faults did
+// not change and a majority of the nodes was healthy. Each such window is searched for a long gap
+// between responses. A gap alone proves nothing, because clients may have been idle: several
+// attempts must also have failed in it.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
@@ -39,8 +40,8 @@ interface Attempt {
   readonly outcome: CallOutcome;
   readonly error: Operation['error'];
   /**
-   * The last node asked, if the outcome is unknown. An operation that hung because a `NotLeader`
-   * took it to a faulted node proves no outage.
+   * The last node that the client contacted, if the outcome is unknown. An operation is no evidence
+   * of an outage if it hung after a `NotLeader` response redirected it to a faulted node.
    */
   readonly hungAt: string | undefined;
 }
@@ -114,7 +115,8 @@ function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWi
 }
 
 /**
- * Describes the first outage, with no allowance for an overloaded machine. Null if there is none.
+ * Describes the first outage, followed by `excuse`, or returns null if there is none. Time lost to
+ * an overloaded machine counts towards the outage here.
  */
 function describeExcusedOutage(
   windows: readonly HealthyWindow[],
@@ -138,8 +140,8 @@ function verdictWithoutOutage(
   attempts: readonly Attempt[],
   { healthyWindowsUnderFault, answeredInThese }: ReturnType<typeof progressStats>,
 ): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
-  // A failed compare-and-set shows progress too, but is not among the operations that other figures
-  // count as successes.
+  // A declined operation, such as a failed compare-and-set, shows progress too. Avoid the word
+  // "succeeded" then, because the run's other statistics do not count it as a success.
   const verb = attempts.some(({ outcome }) => outcome === 'declined') ? 'got a result' : 'succeeded';
   const inWindows = (count: number) => `in ${plural(count, 'window')} in which faults left a majority healthy`;
 
@@ -214,8 +216,11 @@ function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): 
 }
 
 /**
- * Removes the attempts that may have waited for another client, which is no lack of progress: those
- * that failed to take a held lock, and the timeouts of other blocking operations that work at all.
+ * Removes the attempts that may have been waiting for another client, since they do not show an
+ * outage:
+ * - failed attempts to acquire a lock that was held;
+ * - timeouts of other blocking operations, if that kind of operation was served at least once.
+ *
  * After a failed acquire or release, a lock is assumed to be held for another `maxOutageNs`.
  */
 function withoutWaits(attempts: readonly Attempt[], traits: TraitTable, maxOutageNs: number): Attempt[] {
@@ -344,7 +349,7 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
   };
 }
 
-/** An operation that waited through an outage may have succeeded afterwards. */
+/** Says how the operations of an outage ended. Some may have got a response after the outage. */
 function describeFates(attempts: readonly Attempt[]): string {
   const lateCount = attempts.filter(({ outcome }) => isServed(outcome)).length;
   if (lateCount === 0) {

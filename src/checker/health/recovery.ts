@@ -39,7 +39,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return failedRecovery(history, recovery, machine);
   }
 
-  // A membership change that fails halfway also leaves a node behind, so the action comes first.
+  // Check for failed operator actions before lagging nodes, because a membership change that failed
+  // halfway may be the reason why a node lags.
   const actions = checkClosingActions(history, machine);
   if (actions !== null) {
     return { ...actions, stats: statsOf(value) };
@@ -51,7 +52,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return { ...failedCatchUp(lag), stats: statsOf(value) };
   }
 
-  // The module's actions, or its command for a node that joins, may be at fault.
+  // If a node could not be replaced, the verdict is unknown. The mistake may be in the system's
+  // definition: in its membership actions, or in the command that starts a joining node.
   if (value.unreplaced !== undefined) {
     const reason = `${value.unreplaced.node} could not be replaced: ${value.unreplaced.reason}`;
     return { valid: 'unknown', reason, anomalies: [], stats: statsOf(value) };
@@ -90,9 +92,8 @@ function failedCatchUp({ index, value }: HarnessEvent<'commit-lag'>): CheckerRes
 }
 
 /**
- * Returns the checkers' results, but without the claim that all nodes recovered if the final reads
- * prove that one is stuck. The anomaly stays with the checker that found it, so that it counts
- * once.
+ * Returns the checkers' results, with `recovery` changed to invalid if the final reads show that a
+ * node never caught up. The anomaly stays with the checker that found it, so that it counts once.
  */
 export function withStuckNodesUnrecovered({ checkers, anomalies }: Results): Results['checkers'] {
   const { recovery } = checkers;
@@ -111,12 +112,18 @@ function silentNodes({ answeredAfterMs, damaged = [] }: RecoveryValue): string[]
   return Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null && !damaged.includes(node));
 }
 
-/** Whether a replacement has left a node down. The others may need it, so they are not to blame. */
+/**
+ * Whether a node is down because its replacement could not be finished. The other nodes may need it
+ * for a majority, so their silence is then not an anomaly.
+ */
 function isUnreplacedDown({ unreplaced, silent }: RecoveryValue): boolean {
   return unreplaced !== undefined && silent?.[unreplaced.node]?.exited === true;
 }
 
-/** Describes each node that has stopped working after damage to its files, as it may. */
+/**
+ * Returns a warning for each node that stopped working after a fault damaged its files. This is not
+ * an anomaly, because a node may refuse to run on damaged data.
+ */
 export function damageWarnings(history: readonly Operation[]): readonly string[] {
   const { damaged = [], silent = {} } = lastEvent(history, 'recovery')?.value ?? {};
   return Object.entries(silent)
@@ -156,7 +163,8 @@ function successfulRecovery(
     };
   }
 
-  // This was the recovery from the final restart. The figures are those of the one before it.
+  // `value` describes the recovery after the final restart of all nodes. Report the earlier
+  // recovery from the faults, and append the time that this one took.
   const before = checkRecovery(history.slice(0, restartIndex), machine);
   return {
     ...before,
@@ -184,8 +192,8 @@ function failedRecovery(
   const cause = describeLag(nodes, states) ?? describeMembershipChange(value) ?? sharedError(Object.values(details));
   const summary = cause === null ? failure : `${failure}: ${cause}`;
 
-  // The system is not to blame for the harness or its machine. But no wait brings back a node that
-  // has exited.
+  // The verdict is unknown if an overloaded machine or unconnected clients may explain the silence.
+  // Neither explains it if nodes have exited, because waiting longer would not have helped.
   const hasExits = value.exitedMajority !== undefined || nodes.some((node) => details[node]?.exited);
   if (!hasExits && !hadEnoughTime(history, recovery, value.timeoutMs, machine)) {
     return { valid: 'unknown', reason: `${summary}, but an overloaded host may be the cause`, anomalies: [], stats };
@@ -334,7 +342,10 @@ function describeLag(silent: readonly string[], states: States): string | null {
   return parts.length === 0 ? null : parts.join('; ');
 }
 
-/** The instances of a service often fail alike, and are then described together. */
+/**
+ * Describes the last error and output of each unresponsive node. Nodes that failed in the same way
+ * share a sentence.
+ */
 function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNode>>): readonly string[] {
   const nodesByError = new Map<string, string[]>();
   for (const [node, { error, output }] of Object.entries(unresponsive)) {

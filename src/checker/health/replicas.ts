@@ -1,5 +1,6 @@
-// Whether the replicas hold the same state, according to the digests in their `status`. Clients may
-// never notice that they do not, for example if each of their reads goes to the leader.
+// Checks that the replicas hold the same state. Each node's `status` reports a digest (hash) of its
+// state, and the log index up to which it has applied entries. Clients alone may never notice a
+// divergence, for example if all their reads go to the leader.
 
 import { eventsOf, type HarnessEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -18,7 +19,7 @@ export function checkReplicas(history: readonly Operation[], comparesBytes = fal
     const hint = comparesBytes ? '. If equal states may have different snapshots, set `raftLibrary.digest`' : '';
     return reportDivergence(divergence, lastEvent(history, 'replicas')?.value.indexes ?? {}, hint);
   }
-  // Each round of final reads has a comparison.
+  // The run compares the replicas in each round of final reads. Report the worst result.
   const results = eventsOf(history, 'replicas').map(checkAtRest);
   const firstThatIs = (verdict: CheckerResult['valid']) => results.find(({ valid }) => valid === verdict);
   return firstThatIs(false) ?? firstThatIs('unknown') ?? results.at(-1) ?? null;

@@ -1,6 +1,9 @@
-// A program that handles SIGTERM must exit within the grace period. If it closes its server, it
-// must also answer the requests that it has accepted. Under load, a shutdown is not checked after
-// another fault, whose effects may not be over. The final one, after the recovery, always is.
+// Checks graceful shutdowns. A program that handles SIGTERM must exit within the grace period. If
+// it closes its server, it must also answer the requests that it has accepted.
+//
+// A shutdown during the workload is checked only if no other kind of fault came before it, because
+// that fault's effects may not be over. The shutdown at the end of the run is checked unless a
+// fault has left one of the node's connections stalled.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, type HarnessEvent, isEvent, lastEvent } from '../../history/events.ts';
@@ -20,7 +23,7 @@ function undisturbedShutdowns({ history, disruptions }: ServiceRun): Shutdown[] 
     .map(toShutdown)
     .filter((shutdown) => {
       const earlier = disruptions.filter(({ beginNs }) => beginNs <= shutdown.endNs);
-      // Many programs take a second signal as the order to exit at once.
+      // Skip a shutdown that overlaps a second SIGTERM, on which many programs exit at once.
       const signals = earlier.filter((disruption) => overlap(disruption, shutdown));
       return earlier.every(({ kind }) => kind === 'sigterm') && signals.length === 1;
     });
@@ -56,7 +59,8 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
       }));
     }
 
-    // An overloaded node has a backlog of requests that their clients have given up on.
+    // A late exit is excused if requests had timed out before the signal, because the node may
+    // still be working through a backlog.
     const hasBacklog =
       underLoad.includes(shutdown) &&
       run.history.some(({ error, time = 0 }) => error?.code === 'timeout' && time < beginNs);
@@ -77,8 +81,9 @@ function describeHandles({ handles }: Shutdown): string {
 }
 
 /**
- * A request that is on its way while the server closes an idle connection is lost too, but no
- * program can prevent that. So a loss counts only if it matches a request that the server took.
+ * Returns the requests that the server had accepted, but dropped during the shutdown. Other lost
+ * connections do not count: a request may be in flight while the server closes an idle connection,
+ * and no program can prevent that.
  */
 function droppedBy(shutdown: Shutdown, { failures }: ServiceRun): FailedRequest[] {
   const lost = failures.filter(
@@ -96,8 +101,11 @@ function isLost({ completion }: FailedRequest): boolean {
 }
 
 /**
- * The requests that a working node failed as it stopped, as one does that closes its pool first.
- * 503 is the proper way to turn a request away. A node that calls others may fail because of them.
+ * Returns the requests that were in progress at the SIGTERM and then got an error response, as
+ * happens if a program closes its database pool before its server. These cases do not count:
+ * - The status is 503, which is the proper way to reject a request.
+ * - The node was already failing, or the same error also occurs without a fault.
+ * - The nodes may call each other, so that another node may have caused the error.
  */
 function failedBy(shutdown: Shutdown, { history, successes, failures, disruptions }: ServiceRun): FailedRequest[] {
   const { node, beginNs } = shutdown;

@@ -11,7 +11,10 @@ interface Claim {
   toNs: number;
 }
 
-/** The last poll that confirmed a role may be this much older than the record of its change. */
+/**
+ * Roles are polled, so a node may have lost its role up to this long before the history records the
+ * change.
+ */
 const pollingDelayNs = (rolePollMs + roleTimeoutMs) * 1e6;
 
 /**
@@ -44,7 +47,8 @@ export function twoLeaderWarnings(history: readonly Operation[]): string[] {
 function findClaims(history: readonly Operation[]): Claim[] {
   const claims: Claim[] = [];
   const current = new Map<string, Claim>();
-  // Nodes are polled at least as long as clients are active.
+  // A claim that never changes lasts until the last client operation, because nodes are polled at
+  // least until then.
   const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
 
   for (const { time = 0, value } of eventsOf(history, 'node-role')) {

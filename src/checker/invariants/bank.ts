@@ -45,9 +45,9 @@ export const bankVocabulary: Vocabulary = {
  * - `wrong-balance`: on every node, the balances of the last final read differ from the first read
  *   plus all later transfers. This catches the loss of an entire transfer, which leaves the total
  *   unchanged.
- * - `not-converged`: this is so on some nodes only, or the nodes keep different balances.
- * - `stale`: the bank must be `linearizable`, and an earlier read does not reflect the transfers
- *   that were acknowledged before it began.
+ * - `not-converged`: only some nodes have wrong final balances, or the nodes disagree about them.
+ * - `stale`: a read does not reflect the transfers that were acknowledged before it began. This is
+ *   checked only with the option `linearizable`.
  *
  * A transfer with an unknown outcome may or may not be included in the final balances. For up to 24
  * such transfers, every combination is tried. Beyond that, each balance only has to lie within its
@@ -71,7 +71,8 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
     checkReadAlone(balances, expected, findings);
   }
 
-  // Reads that may not be stale must also match the transfers since the first read.
+  // The final reads, or all reads of a linearizable bank, must also reflect the transfers since the
+  // first read.
   const { linearizable = false } = options;
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, { linearizable });
   const freshReads = linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads;
@@ -123,7 +124,7 @@ function expectations(first: Balances, transfers: readonly Pair[], options: Bank
   });
   return {
     first: first.read,
-    // Adding 0 makes a small bigint comparable to a number.
+    // `addExact` turns a small bigint into a number, so that totals compare with `===`.
     total: options.total === undefined ? first.total : addExact(options.total, 0),
     isTotalGiven: options.total !== undefined,
     accounts: new Set(options.accounts ?? [...first.balances.keys(), ...transferred]),
@@ -314,7 +315,8 @@ function findWrongBalance(
       : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${indeterminate}`;
   const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
 
-  // The total distance from the expected balances tells a run whether the nodes are catching up.
+  // `missing` is the total distance from the expected balances. The controller watches it across
+  // repeated final reads, to see whether the nodes are catching up.
   const difference = (name: string): number =>
     Math.abs(Number(balanceOf(transfers.balances, name)) - Number(balanceOf(observed, name)));
   const missing = accounts.reduce((sum, name) => sum + difference(name), 0);

@@ -37,7 +37,7 @@ export interface ConvergenceOptions {
 
 /**
  * The final reads of one object: those marked as final, and those that began after a run's
- * recovery. A node has converged if its last final read is complete, so the order in which the
+ * recovery. A node has converged if its last final read lacks no data, so the order in which the
  * nodes were read does not matter. Reads that name no node are grouped by process.
  */
 export class Convergence {
@@ -79,7 +79,8 @@ export class Convergence {
     const finals = reads.filter((read) => read.invocation.index > (isMarkedFinal(read) ? markedFromIndex : fromIndex));
     this.reads = finals.filter(isOk);
 
-    // Reads are repeated through the node that was asked, whichever node answers them.
+    // Group the reads by the node that the client contacted, even if another node answered, because
+    // the run repeats its final reads for each contacted node.
     for (const read of this.reads) {
       getOrCreate(this.#byNode, read.invocation.node ?? readerOf(read), () => []).push(read);
     }
@@ -203,7 +204,10 @@ function lastWait(
   return { start, outcome: end !== undefined && isEventEnd(end, 'convergence') ? end.value : 'interrupted' };
 }
 
-/** When the read after a node's last incomplete one began, or 0 if there is no such read. */
+/**
+ * Returns when a node caught up: the start of the read that follows its last read with missing
+ * data. Returns 0 if there is no such read.
+ */
 function caughtUpAtNs(reads: readonly Success[], isComplete: (read: Success) => boolean): number {
   const lastIncomplete = reads.findLastIndex((read) => !isComplete(read));
   return lastIncomplete < 0 ? 0 : (reads[lastIncomplete + 1]?.invocation.time ?? 0);

@@ -77,7 +77,7 @@ export function checkCounter(history: readonly Operation[], options: CounterOpti
     }
     const isTooLow = countOf(read) < requiredBounds(read).lower;
     if (isTooLow && lastReads.includes(read)) {
-      // This makes a run repeat its final reads.
+      // The controller repeats the final reads as long as `missing` is above 0.
       convergence.missing++;
     }
     const note =
@@ -148,7 +148,7 @@ function impossibleSums(reads: readonly Success[], { calls, initial }: Additions
     certain = acknowledged.map(amountOf).reduce(addExact, certain);
     const max = lastReads.includes(read) ? maxSums.finalRead : maxSums.otherRead;
 
-    // Adding 0 makes a small bigint comparable to a number.
+    // `addExact` turns a small bigint into a number, which is how `sums` stores it.
     const found = addExact(countOf(read), 0);
     const sums = enumerateSums(addExact(certain, 0), possible, { target: found, max });
     // The order of floating-point additions changes their sum slightly, so only integers are
@@ -166,7 +166,10 @@ function impossibleSums(reads: readonly Success[], { calls, initial }: Additions
   return anomalies;
 }
 
-/** Adds each subset of the additions to `base`. Stops at the `target`, or beyond `max` sums. */
+/**
+ * Returns the sums of `base` and each subset of the additions. Stops early once `target` is among
+ * the sums, or there are more than `max` of them.
+ */
 function enumerateSums(
   base: Numeric,
   additions: readonly Pair[],
@@ -184,7 +187,7 @@ function enumerateSums(
   return sums;
 }
 
-/** The constructor of `Additions` has checked that the value is a number. */
+/** Returns the amount of an addition. `Additions` has already checked that it is a number. */
 function amountOf({ invocation }: Pair): Numeric {
   return invocation.value as Numeric;
 }
@@ -246,8 +249,9 @@ class Additions {
   }
 
   /**
-   * The lowest value has only the certain increments and all possible decrements. The highest has
-   * the reverse.
+   * Returns the range of values that a read may return. The lower bound counts the certain
+   * increments and all possible decrements. The upper bound counts all possible increments and the
+   * certain decrements.
    */
   bounds({ invocation, completion }: Success, freshness: Freshness): Bounds {
     const certainIncrements = freshness === 'stale' ? 0 : this.#acknowledged.incrementsBefore(invocation.index);
@@ -262,8 +266,8 @@ class Additions {
   }
 
   /**
-   * If a read would be within its bounds had the earlier failed additions taken effect after all,
-   * returns the history index of the last of them.
+   * Tests whether failed additions explain a read that is out of bounds. If the read would be
+   * within its bounds had they taken effect, returns the history index of the last failed addition.
    */
   explainByFailure(read: Success, { lower, upper }: Bounds): number | undefined {
     const found = countOf(read);

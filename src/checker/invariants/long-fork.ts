@@ -150,7 +150,10 @@ function readOf(pair: Success): Read | null {
   return isRead ? { pair, keys: microOps.map(([, key, value]) => ({ key, value: value ?? null })) } : null;
 }
 
-/** In a history without writes, two values of one key show that it was written twice. */
+/**
+ * Adds to `problems` if this read and an earlier read returned different values for a key, which
+ * means that the key was written twice. Used for histories that record no writes.
+ */
 function compareWithOtherReads({ pair, keys }: Read, firstValues: Map<Identity, Identity>, problems: string[]): void {
   for (const { key, value } of keys.filter((entry) => entry.value !== null)) {
     const first = getOrCreate(firstValues, identityOf(key), () => identityOf(value));

@@ -193,7 +193,10 @@ function dequeuedBy(completion: Operation): readonly unknown[] {
   throw malformedError(completion, 'the value of a drain must be the list of the elements that it removed');
 }
 
-/** The nth dequeue of an element needs n enqueues of it that began before the dequeue ended. */
+/**
+ * Reports `unexpected` and `duplicated` elements. The nth dequeue of an element is legal only if n
+ * enqueues of the element began before that dequeue ended.
+ */
 function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOptions, findings: AnomalyCollector): void {
   for (const element of elements.values()) {
     let available = 0;

@@ -35,8 +35,8 @@ export interface Invariant {
   /** The names of the operations that the checker supports. */
   readonly functions: readonly string[];
   /**
-   * The options that apply; `check` refuses the others. `partial` means that an excerpt can be
-   * checked.
+   * The options that this checker supports. The `check` command refuses all others. `partial` means
+   * that the checker accepts an excerpt of a longer history.
    */
   readonly options: readonly (keyof InvariantOptions | 'partial')[];
   checker(options: InvariantOptions): Checker;

@@ -110,7 +110,10 @@ interface Register {
   readonly key: Operation['key'];
   /** Each session's reads and writes, in order. */
   readonly sessions: Map<Operation['process'], Access[]>;
-  /** Maps each written value to the write's outcome, its last index, and that of its invocation. */
+  /**
+   * Maps each written value to its write. `invoked` is the history index of the invocation, and
+   * `index` is that of the completion, or equals `invoked` if the write never completed.
+   */
   readonly writes: Map<
     Identity,
     { readonly outcome: ReturnType<typeof operationOutcome>; readonly index: number; readonly invoked: number }
@@ -167,7 +170,8 @@ function recordWrite(register: Register, pair: Pair): void {
   if (known !== undefined && known.outcome !== 'fail' && outcome !== 'fail') {
     register.duplicateValue ??= value;
   }
-  // Of several failed attempts, keep the first: a later one may have begun after a read of it.
+  // If several writes of a value failed, keep the first, because a read of the value can only be
+  // traced to a write that had already begun.
   if (known === undefined || (known.outcome === 'fail' && outcome !== 'fail')) {
     register.writes.set(version, {
       outcome,
@@ -201,8 +205,9 @@ function checkRegister(register: Register, recoveredIndex: number, findings: Ano
         checkRead(register, access, findings);
       }
 
-      // An uncertain write follows what its session did before, but nothing need follow it. If it
-      // wrote nil, no read can show that it happened.
+      // A write with an unknown outcome is ordered after the session's earlier operations, but not
+      // before its later ones. Such a write of nil is ignored, because no read can show that it
+      // happened.
       const before = lastCertain;
       if (access.isCertain) {
         lastCertain = access;

@@ -137,8 +137,8 @@ interface TrackedElement {
 }
 
 /**
- * Finds the deciding reads of each element, and reports `unexpected` and `duplicated` ones on the
- * way.
+ * For each element, finds the last read that contains it and the last read that misses it. Also
+ * reports `unexpected` and `duplicated` elements.
  */
 function trackElements(
   attempts: ReadonlyMap<Identity, Attempt>,

@@ -1,5 +1,6 @@
-// What the set checker (set-full.ts) knows about a single element: the attempts to add it, whether
-// a read may contain it, and how to describe a read that should not.
+// Helpers with which the set checker (`set-full.ts`) examines single elements. They collect the
+// attempts to add an element, decide whether a read may contain it, and describe unexpected and
+// duplicated elements.
 
 import type { Operation, Pair } from '../../history/operation.ts';
 import { sortedIndices } from '../verdict.ts';

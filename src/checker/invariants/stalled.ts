@@ -5,9 +5,10 @@ import type { CheckerResult } from '../verdict.ts';
 import { isOk } from './values.ts';
 
 /**
- * Adds the anomaly `not-resumed` to a result with lost requests, if none that was acknowledged
- * after the faults took effect either. That distinguishes a worker that never resumes from a single
- * job that a fault has lost.
+ * If `result` reports lost requests, checks whether the system has stopped processing requests
+ * altogether. Adds the anomaly `not-resumed` if requests were acknowledged after the faults were
+ * healed, but no read shows the effect of any of them. This distinguishes a background worker that
+ * never resumes from a single job that was lost in a fault.
  */
 export function withStalledWork(result: CheckerResult, history: readonly Operation[]): CheckerResult {
   const recovery = history.findLast((operation) => isEventStart(operation, 'recovery'));

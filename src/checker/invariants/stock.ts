@@ -7,11 +7,14 @@ import { validatedCalls } from '../vocabulary.ts';
 import { filterCalls, isOk } from './values.ts';
 
 /**
- * Checks that no item, which is a key, is `oversold`: at most as many `take`s return true as the
- * quantity of its `create`. A take with an unknown outcome may have had no effect, so it does not
- * count. The verdict is unknown unless some item ran out and then turned a buyer away, and also if
- * no take of some item got a response after the faults: its lock may be stuck, or a sale may have
- * been undone.
+ * Checks that a shop sells no more units than it has. Each key is an item: `create` sets its
+ * quantity, and a `take` returns true if it got a unit. The item is `oversold` if more takes return
+ * true than its quantity. Takes with an unknown outcome are not counted.
+ *
+ * Without an anomaly, the verdict is unknown in two cases:
+ * - No item sold out and refused a further take, so no limit was tested.
+ * - All takes of some item failed after the faults were healed. The item's lock may be stuck, or
+ *   the failures may hide that a sale was undone.
  */
 export function checkStock(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();

@@ -1,5 +1,5 @@
-// What the invariant checkers share: selecting calls, comparing and printing values, and arithmetic
-// that stays exact for 64-bit integers and decimal amounts.
+// Helpers of the invariant checkers for selecting calls, comparing and printing values, and
+// arithmetic that stays exact for 64-bit integers and decimal amounts.
 
 import { UsageError } from '../../base/errors.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -43,8 +43,9 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
 }
 
 /**
- * For each read, yields the updates acknowledged between the previous read's start and its own, and
- * the uncertain ones that it may also reflect. Both lists must be in invocation order.
+ * For each read, yields two lists of updates. `acknowledged` has those acknowledged between the
+ * start of the previous read and the start of this read. `possible` has those that this read may or
+ * may not reflect. The arguments `reads` and `updates` must be in invocation order.
  */
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
   /** The updates that have been invoked, but not yet yielded as acknowledged. */

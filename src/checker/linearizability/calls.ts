@@ -1,5 +1,6 @@
-// Turns a history into the problems that the checker decides: it pairs each invocation with its
-// completion, lets the model translate the pair into a call, and groups the calls by object.
+// Prepares a history for the linearizability search. Each invocation is paired with its completion,
+// and the model translates the pair into a *call*. The calls are then grouped by object, such as a
+// register. The calls on one object, with the model and the initial state, form a *problem*.
 
 import { UsageError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';

@@ -121,7 +121,8 @@ function checkValues(
 }
 
 /**
- * Adds the explained parts first, because the marks of listed anomalies must precede the others.
+ * Collects the anomalies of the invalid parts. Those with a full explanation are added first,
+ * because `AnomalyCollector` expects them before those that are only counted.
  */
 function collectAnomalies(invalid: readonly InvalidPart[]): AnomalyCollector {
   const found = new AnomalyCollector();
@@ -140,7 +141,8 @@ function collectAnomalies(invalid: readonly InvalidPart[]): AnomalyCollector {
 
 /**
  * Calls that are not linearizable. The first few such parts are explained in an `anomaly`. The
- * others are `unlisted`: they have only a kind, and the index of the operation to mark.
+ * others are `unlisted`: they have only a kind, and the index of the operation at which the
+ * report's timeline marks them.
  */
 interface InvalidPart {
   readonly kind: 'invalid';
@@ -171,7 +173,7 @@ function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly Par
   const checker = new PartChecker(budget);
   let remaining = [...parts.entries()];
   for (const roundLimit of roundWorkLimits) {
-    // A single part has no others to take turns with.
+    // If only one part is left, search it without a work limit, since no other part is waiting.
     const workLimit = remaining.length < 2 ? Number.POSITIVE_INFINITY : roundLimit;
     for (const [index, part] of remaining) {
       verdicts[index] = checker.check(part, workLimit);

@@ -13,12 +13,16 @@ import { toProblem } from './weaken.ts';
  */
 const confirmWorkLimit = 200;
 
-/** Decides the calls on one object. Returns the result, and the problem to which it refers. */
+/**
+ * Decides whether the calls on one object are linearizable. Also returns the problem that was
+ * decided, which is `part.problem` or a stricter version of it.
+ */
 export function decidePart(part: ObjectCalls, budget: Budget, workLimit: number) {
   const result = decide(part.problem, withPollLimit(budget, workLimit));
 
-  // After an allowance for clock skew, the order found may swap two calls that one clock recorded
-  // in sequence. Only then is the slower problem decided, which forbids that.
+  // If the calls' intervals were widened to allow for clock skew, the order found may swap two
+  // calls that the same process or node recorded in sequence. In that case, search again with a
+  // stricter problem that forbids such swaps. It is not used from the start because it is slower.
   if (result.kind === 'linearizable') {
     const recorded = withRecordedOrder(part);
     if (recorded !== null && verifyLinearization(recorded, result.order, budget) !== null) {
@@ -30,7 +34,7 @@ export function decidePart(part: ObjectCalls, budget: Budget, workLimit: number)
 
 /**
  * Decides whether a problem is linearizable. Tries three methods in turn:
- * 1. The model's own fast path, if it has one.
+ * 1. The model's fast path (a specialized algorithm), if it has one.
  * 2. `decideBySegments`, which applies only if few calls overlap.
  * 3. A full search.
  *

@@ -74,8 +74,9 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   actionKey(action: Action): string;
   effect(action: Action): ActionEffect;
   /**
-   * What an action does to the object's version, or undefined if its version shows nothing. A model
-   * without this method refuses operations that have a `version`.
+   * Returns how an action relates to the version number that the system reports for the object, or
+   * undefined if the version that it returned is to be ignored. A model without this method refuses
+   * operations that have a `version`.
    */
   versionRole?(action: Action): VersionRole | undefined;
   /**
@@ -131,9 +132,13 @@ export interface SequentialModel<State = unknown, Action = unknown> {
 export type ActionEffect = 'observe' | 'update' | 'blind' | 'overwrite';
 
 /**
- * A `write` creates a higher version, and the `grant` of a lock a higher fencing token. A `read`
- * returns the current version. After a `delete`, a key's own versions may start again. A `miss` is
- * a read that found nothing, whose version only shows how far global versions have come.
+ * How an action relates to the object's version number:
+ * - `write` creates a higher version.
+ * - `grant` acquires a lock, and creates a higher fencing token.
+ * - `read` returns the current version.
+ * - `delete` removes the key. If versions are counted per key, they may then start again.
+ * - `miss` is a read that found no value. Its version matters only if all keys share one sequence
+ *   of versions.
  */
 export type VersionRole = 'read' | 'miss' | 'write' | 'grant' | 'delete';
 

@@ -65,7 +65,7 @@ function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedS
     summary,
     functions,
     initial: (semantics) => ({ state: model.initial(semantics), latest: new Map() }),
-    // The calls have their actions already, so the wrapper never parses an operation.
+    // This is never called, because `withRecordedOrder` wraps actions that are already parsed.
     action: () => null,
     step: ({ state, latest }, { action, begin, end, clocks }) => {
       if (clocks.some((clock) => end < (latest.get(clock) ?? 0))) {
@@ -80,7 +80,7 @@ function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedS
     },
     stateKey: ({ state, latest }) => `${JSON.stringify([...latest].sort())} ${model.stateKey(state)}`,
     actionKey: ({ action, begin }) => `${begin} ${model.actionKey(action)}`,
-    // Even a read changes `latest`.
+    // Every action counts as an update, because even a read changes `latest`.
     effect: () => 'update',
     ...(rulesOut && { rulesOut: ({ state }, { action }) => rulesOut(state, action) }),
     withoutResult: (recorded) => {

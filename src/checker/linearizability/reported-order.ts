@@ -1,6 +1,7 @@
-// The order that a report shows for a violation: the longest legal order of the witness's calls,
-// and the calls that cannot follow it. For a stale read, that is "write of 1, write of 2", with
-// "read of 1" stuck.
+// Builds the order of calls that a report shows for a linearizability violation. It is the longest
+// legal order of the calls in the *witness* (the minimized counterexample), followed by the *stuck*
+// calls, which must come next but are illegal there. For a stale read, the order may be "write of
+// 1, write of 2", and "read of 1" is stuck.
 
 import type { Pair } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
@@ -96,7 +97,8 @@ function writerOfFinalState(
     return none;
   }
 
-  // That step is either the write itself, or a read that revealed the state.
+  // The first step that ends in the final state is either the write that produced the state, or a
+  // read of that write.
   const seenWriter = lastWriterSeenBy(part, firstInState.call);
   return seenWriter === none ? firstInState.call : seenWriter;
 }

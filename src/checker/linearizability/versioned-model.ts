@@ -1,4 +1,10 @@
-// Adds the version to a model's state, so that the search finds one order for values and versions.
+// Wraps a model so that its state includes the object's version number, such as an etcd revision or
+// a fencing token. The linearizability search then finds one order that explains both the values
+// and the versions that calls returned.
+//
+// A version is represented by its *rank*, its position among the sorted versions of its key. A
+// *restart* is a delete after which the key's versions may start again from the beginning. A call
+// is *optional* if it may not have taken effect.
 
 import type { SequentialModel, VersionRole } from './model.ts';
 
@@ -11,7 +17,7 @@ export interface VersionedAction {
   /** The position of the call's version among all versions of its key, or `noRank`. */
   readonly rank: number;
   readonly isOptional: boolean;
-  /** Whether a delete may restart the count while the call is open. */
+  /** Whether the call may overlap a restart, so that a low version may still become legal. */
   readonly overlapsRestart: boolean;
 }
 
@@ -19,13 +25,14 @@ interface VersionedState {
   readonly value: unknown;
   /** The rank of the highest version so far. */
   readonly rank: number;
-  /** Whether the value has changed since a call returned that version. */
+  /** Whether the value has changed since a call returned the highest version. */
   readonly hasChanged: boolean;
-  /** Whether a delete returned that version, and nothing was written since. */
+  /** Whether a delete returned the highest version, and nothing has been written since. */
   readonly isDeleted: boolean;
   /**
-   * Whether the last call was an optional write. It may not be overwritten at once, because the
-   * order without it is just as good. The search would otherwise try every subset of such writes.
+   * Whether the last call was an optional write. `step` then rejects an overwrite, because the
+   * order without the optional write is just as good. The search would otherwise try every subset
+   * of such writes.
    */
   readonly isUnobserved: boolean;
 }
@@ -41,13 +48,14 @@ export function versionedModel(model: SequentialModel): SequentialModel<Versione
     summary,
     functions,
     initial: (semantics) => withoutVersion(model.initial(semantics)),
-    // The calls have their actions already, so the wrapper never parses an operation.
+    // This is never called, because `versions.ts` wraps actions that are already parsed.
     action: () => null,
     step: (state, versioned) => step(model, state, versioned),
     stateKey: ({ value, rank, hasChanged, isDeleted, isUnobserved }) =>
       `${rank} ${hasChanged} ${isDeleted} ${isUnobserved} ${model.stateKey(value)}`,
     actionKey: ({ action, role, rank, isOptional }) => `${role} ${rank} ${isOptional} ${model.actionKey(action)}`,
-    // A read may raise the version. The search applies it early only where it does not.
+    // A read counts as `observe` although it may raise the state's version. This is safe, because
+    // the search applies a read eagerly only if the state stays the same.
     effect: ({ action }) => (model.effect(action) === 'observe' ? 'observe' : 'update'),
     rulesOut: (state, versioned) => !versioned.overlapsRestart && isTooLow(state, versioned),
     withoutResult: (versioned) => {
@@ -55,7 +63,8 @@ export function versionedModel(model: SequentialModel): SequentialModel<Versione
       return action === null ? null : { ...versioned, action, rank: noRank, isOptional: true };
     },
     reduce: (calls, initial) => {
-      // A restart matters even if nobody observes that the value is gone.
+      // Mark restarts as required, so that the model does not drop them. A restart allows lower
+      // versions even if no read observes the delete.
       const plain = calls.map(({ action: { action, role }, invoked, completed, required }) => ({
         action,
         invoked,

@@ -1,9 +1,12 @@
-// Checks that one linearization explains both the values and the versions or fencing tokens.
-// "Versions and fencing tokens" in docs/concepts/checkers.md is the specification.
+// Checks the version numbers or fencing tokens that calls returned: one linearization must explain
+// both these and the values. "Versions and fencing tokens" in docs/concepts/checkers.md is the
+// specification. The check has two steps:
 //
-// Sweeps first look for two calls that contradict each other in any order. They decide the rules
-// across keys, and spare most broken histories an exhaustive search. If they find nothing, each key
-// is searched with the version in its state (`versioned-model.ts`).
+// 1. Scan for two calls that contradict each other, such as a write that returns version 5 although
+//    another had returned 7 before it began. This finds most violations quickly, and is the only
+//    step that compares different keys.
+// 2. If the scan finds nothing, search for a linearization of each key, with a model whose state
+//    includes the version (`versioned-model.ts`).
 
 import { plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -18,7 +21,11 @@ import type { Call, VersionRole } from './model.ts';
 import { createsVersion, noRank, type VersionedAction, versionedModel, withoutVersion } from './versioned-model.ts';
 import { findWitness, findWitnessNear, type Witness } from './witness.ts';
 
-/** The first search of a key gets enough work to pass all calls with little backtracking. */
+/**
+ * The first search of a key is limited to `shortWorkLimit` units of work, plus one for every
+ * `callsPerWorkUnit` calls. A unit is a few hundred search steps, so this allows little
+ * backtracking.
+ */
 const shortWorkLimit = 10;
 const callsPerWorkUnit = 100;
 const maxDescribedCalls = 6;
@@ -30,7 +37,10 @@ interface VersionedCall {
   readonly version: Revision;
   /** The object's state after the call. */
   readonly value: unknown;
-  /** For a read across keys, this is when the first write of its value began. */
+  /**
+   * When the first write of the returned value began. Set only for reads whose versions are
+   * compared across keys (see `dateReads`).
+   */
   readonly writtenAfter?: number;
 }
 
@@ -50,7 +60,8 @@ export function withVersionCheck(
   const withMisses = parts.map(versionedCalls);
   const callsByPart = withMisses.map((versioned) => versioned.filter(({ role }) => role !== 'miss'));
   const calls = callsByPart.flat();
-  // A stale value comes with a stale version, which would only repeat the anomaly.
+  // Skip the check if the values are already invalid, because the version of a stale value would
+  // only repeat the anomaly. Also skip it if no versions were returned or expected.
   if (result.valid === false || (calls.length === 0 && !isGlobal)) {
     return result;
   }
@@ -119,7 +130,10 @@ function withVersionsInState(
   return { ...part, problem: { model: versionedModel(model), initial: withoutVersion(initial), calls } };
 }
 
-/** Adds an anomaly to `found` if the part has no order. If the search gives up, returns why. */
+/**
+ * Searches for a linearization of one key's calls, and adds an anomaly to `found` if there is none.
+ * If the search gives up, returns the reason.
+ */
 function searchPart(
   part: ObjectCalls,
   versioned: readonly VersionedCall[],
@@ -154,7 +168,8 @@ function versionedCalls({ pairs, problem: { model, calls } }: ObjectCalls): Vers
       return;
     }
     const role = model.versionRole?.(call.action);
-    // A store may give a missing key a placeholder, such as -1.
+    // Ignore an invalid version on a read that found no value (a `miss`), because a store may
+    // return a placeholder such as -1 for a missing key.
     if (role !== undefined && (role !== 'miss' || parseRevision(completion.version) !== null)) {
       const { from, to } = model.transition?.(call.action) ?? {};
       versioned.push({ call, pair, role, version: requireVersion(completion), value: to ?? from });
@@ -176,8 +191,8 @@ function requireVersion(completion: Operation): Revision {
 }
 
 /**
- * A key's versions may start again after a delete. Returns the calls between each two deletes,
- * without those that overlap one, because they may be on either side of it.
+ * Splits a key's calls at its deletes, because its versions may start again after a delete. Calls
+ * that overlap a delete are omitted, because they may be on either side of it.
  */
 function splitAtDeletes(versioned: readonly VersionedCall[], { problem }: ObjectCalls): VersionedCall[][] {
   const deletes = problem.calls.filter(({ action }) => problem.model.versionRole?.(action) === 'delete');
@@ -199,8 +214,9 @@ function splitAtDeletes(versioned: readonly VersionedCall[], { problem }: Object
 }
 
 /**
- * A read may return the version of its key's last change, however far other keys have moved on. So
- * it is only compared with the calls that ended before its value can have been written.
+ * Sets `writtenAfter` on each read, for the comparison across keys. A read may return the version
+ * of its key's last write, even if other keys have much higher versions by now. So it is compared
+ * only with the calls that ended before that write can have begun.
  */
 function dateReads(versioned: readonly VersionedCall[], { problem }: ObjectCalls): VersionedCall[] {
   const { model, initial, calls } = problem;
@@ -228,7 +244,7 @@ function findRegressions(calls: readonly VersionedCall[]): Regression[] {
   let highest: VersionedCall | undefined;
 
   for (const later of calls.toSorted((a, b) => startOf(a) - startOf(b))) {
-    // The loop ends at the completion of `later`, if not before.
+    // No bounds check is needed, because the loop stops at the completion of `later` at the latest.
     for (; completions[next]!.call.completed < startOf(later); next++) {
       const earlier = completions[next]!;
       if (highest === undefined || compareRevisions(earlier.version, highest.version) > 0) {
@@ -242,7 +258,10 @@ function findRegressions(calls: readonly VersionedCall[]): Regression[] {
   return regressions;
 }
 
-/** Finds the versions that two writes created, or that have two values. */
+/**
+ * Finds pairs of calls that wrongly share a version: both created it, or they have different values
+ * for it.
+ */
 function findSharedVersions(calls: readonly VersionedCall[]): Regression[] {
   return groupByVersion(calls.filter(({ role }) => role !== 'delete')).flatMap((group) => {
     const owner = group.find(({ role }) => createsVersion(role)) ?? group[0]!;

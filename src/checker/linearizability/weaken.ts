@@ -1,6 +1,7 @@
-// Ways to make a set of calls easier to linearize: cut it off in time, or make calls optional. None
-// adds a constraint. So if the weakened calls have no legal order, neither does the history, and
-// `witness.ts` can show the few calls instead.
+// Helpers for minimizing a counterexample. They *weaken* a set of calls, which makes it easier to
+// linearize: they drop its earliest or latest calls, or make calls *optional*, so that these need
+// not take effect. If the weakened calls have no legal order, neither does the history, and
+// `witness.ts` can report these few calls instead.
 
 import type { CallRef, Problem, SequentialModel } from './model.ts';
 

@@ -1,4 +1,4 @@
-// Shrinks a history that is not linearizable to a counterexample of a few calls.
+// Shrinks a history that is not linearizable to a *witness*: a counterexample of a few calls.
 //
 // For example, among thousands of calls on a register, a read returns 1 after a write of 2 has
 // completed. The history is cut off after that read, and then before that write. The reads in
@@ -72,7 +72,10 @@ const totalWorkLimit = 3000;
 const maxCost = 4_000_000;
 const costPerAttempt = 100;
 const maxCostPerCheck = 1000;
-/** `findWitnessNear` looks at up to this many completions on either side. */
+/**
+ * How many completions `findWitnessNear` examines before and after the point where a search got
+ * stuck.
+ */
 const maxRadius = 64;
 
 /**
@@ -92,7 +95,8 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   const { items, isFirst } = earliestFound;
   const witness = minimize(problem, items, 0, searcher);
 
-  // If no contradiction is earlier, all calls that completed before this one have an order.
+  // If this is the earliest contradiction, all calls that completed before its unexplained call
+  // have a valid order.
   const unplacedTime = witness.problem.calls[witness.unplaced]!.completed;
   const explainedInHistory = isFirst ? problem.calls.filter(({ completed }) => completed < unplacedTime).length : 0;
 
@@ -106,8 +110,9 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
 }
 
 /**
- * Looks for a contradiction among the calls around the completion at which a search got stuck. One
- * that holds from any state spares the search from trying every order of the earlier calls.
+ * Looks for a contradiction among the calls around the completion at which a search got stuck. If
+ * these calls have no legal order from any starting state, the orders of the earlier calls need not
+ * be tried.
  */
 export function findWitnessNear(problem: Problem, explained: number, budget: Budget): Witness | null {
   const { model } = problem;
@@ -291,7 +296,10 @@ function findContradictoryWindow(
   return shortestFailingSuffix(isolated, model, alwaysFails) ?? shortestFailingSuffix(prefix, model, alwaysFails);
 }
 
-/** Returns the fewest last calls for which `isContradiction` holds, or null if it never does. */
+/**
+ * Returns the shortest suffix of the calls for which `isContradiction` holds, or null if there is
+ * none.
+ */
 function shortestFailingSuffix(
   prefix: readonly CallRef[],
   model: SequentialModel,

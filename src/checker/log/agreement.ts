@@ -1,4 +1,10 @@
-// The rules about entries that a reader lacks: it skipped them, or its final read ends before them.
+// Checks that the readers of a log get all its entries. A reader lacks an entry if it read past the
+// entry's position without receiving it (a *skip*), or if its final read ends before that position
+// (a *shortfall*).
+//
+// A *reader* is a consumer, a watcher, or a node that delivers broadcasts. A *member* is the node
+// whose copy of the log is read. A *witness* is the response that an anomaly cites as evidence, and
+// a *hole* is a position without an entry.
 
 import { formatCount } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -16,29 +22,44 @@ import {
 } from './log.ts';
 import { checkOrder } from './order.ts';
 
-/** The position at which a reader must continue, and the history index that put it there. */
+/**
+ * The position that a reader must read next, and the history index of the operation that set this
+ * position.
+ */
 export interface Cursor {
   readonly next: number;
   readonly since: number;
 }
 
-/** The witness for a response to a client that has cursors, such as `consumer 3 on n1`. */
+/**
+ * Returns the witness for a response to a consumer or watcher, with a name for the reader such as
+ * `consumer 3 on n1`.
+ */
 export function readBy(role: string, invocation: Operation, completion: Operation): Witness {
   const node = completion.node ?? invocation.node;
   const client = `${role} ${sessionOf(invocation)}`;
   return { index: completion.index, node, reader: node === undefined ? client : `${client} on ${node}` };
 }
 
-/** The member whose log such a client reads. */
+/**
+ * Returns the name of the member that an operation reads from: its node, or its process if the
+ * history names no node.
+ */
 export function memberOf(invocation: Operation): string {
   return invocation.node ?? `process ${sessionOf(invocation)}`;
 }
 
-/** A node or a reader that must have the whole log in the end. */
+/**
+ * Tracks how much of the log a member has, or a single reader that must also have the whole log in
+ * the end.
+ */
 class Member {
-  /** The highest position that it has, as far as its last final read and later responses show. */
+  /** The highest position reached, according to the last final read and any later responses. */
   reached = none;
-  /** The positions that its last final read should have reached, unless it has advanced since. */
+  /**
+   * The positions that the last final read should have reached but did not. Cleared if a later
+   * response gets further.
+   */
   shortfall: Absence | undefined;
   readonly concerns: EntryFilter;
   readonly #log: Log;
@@ -63,13 +84,19 @@ class Member {
   }
 }
 
-/** The messages that the readers of one log lack. */
+/** Tracks the readers of one log, and reports the entries that they lack. */
 export class Readers {
   readonly #log: Log;
   readonly #members = new Map<string, Member>();
-  /** The open readers that have made a final read. No other reader can catch up for them. */
+  /**
+   * The readers that have made a final read and are still open. Each must reach the end of the log
+   * itself, even if another reader of the same member has done so.
+   */
   readonly #finished = new Map<Operation['process'], Member>();
-  /** The ranges that cursors passed. All readers pass the same holes, so each is kept once. */
+  /**
+   * The ranges of positions that readers skipped, grouped by the readers' filters. Equal ranges are
+   * stored once, because all readers skip the same holes.
+   */
   readonly #skips = new Map<EntryFilter, Map<string, Absence>>();
   #lost = new Set<Entry>();
 
@@ -87,7 +114,10 @@ export class Readers {
     this.#finished.get(process)?.advance(position);
   }
 
-  /** Like `Member.finish`, for both the invocation's reader and its member. */
+  /**
+   * Records a final read that has nothing beyond `end`, both for the reader that made it and for
+   * its member.
+   */
   finish(invocation: Operation, member: Member, end: number, witness: Witness): void {
     const reader = new Member(this.#log, member.concerns);
     this.#finished.set(sessionOf(invocation), reader);
@@ -109,7 +139,7 @@ export class Readers {
     }
   }
 
-  /** Reports a reader that got `position` from behind its cursor. */
+  /** Reports a reader that received `position` although its cursor was already past it. */
   reportWentBack(position: number, cursor: Cursor, witness: Witness): void {
     const log = this.#log;
     log.report('went-back', witness.index, () => ({
@@ -126,13 +156,15 @@ export class Readers {
 
   shortfalls(): Absence[] {
     const all = this.#membersAndReaders().flatMap(({ shortfall }) => shortfall ?? []);
-    // One final read may be the last of both a reader and its member.
+    // Remove duplicates, because a reader and its member may have a shortfall from the same read.
     return [...new Map(all.map((shortfall) => [shortfall.witness, shortfall])).values()];
   }
 
   /**
-   * Applies all shared rules at the end of the history. If the wait for convergence was `cutShort`,
-   * final reads blame nobody. Returns how many entries the final reads lack, summed over members.
+   * Checks the log's order, the skips and the shortfalls, once the whole history has been read.
+   * `cutShort` is the reason why the run did not wait long enough for readers to catch up, if any.
+   * Shortfalls are then counted but not reported. Returns the total number of entries in the
+   * shortfalls.
    */
   check(cutShort: string | undefined): number {
     const log = this.#log;
@@ -163,7 +195,10 @@ export class Readers {
     return [...this.#members.values(), ...this.#finished.values()];
   }
 
-  /** The skips have the same filter. They may overlap, but each entry is visited only once. */
+  /**
+   * Reports skipped entries: as `lost` if no reader received them, and otherwise as a `gap`. All
+   * `skips` must have the same filter. They may overlap, but each entry is visited only once.
+   */
   #checkSkips(skips: readonly Absence[]): void {
     const delivered: Entry[] = [];
     let visited = none;

@@ -1,17 +1,20 @@
+// Helpers with which the log checkers read a history in one pass, and validate its operations.
+
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
 import { PendingCalls } from '../pending-calls.ts';
 import { checkCall, rejectVersion, type Vocabulary } from '../vocabulary.ts';
 
-/** Handles the completion of one call. It is never called if the history has none. */
+/** Handles the completion of one call. It is not invoked for a call that never completes. */
 export type OnCompletion = (completion: Operation) => void;
 
 /**
- * Passes each client call to `onInvocation`, and later its completion to the function that this
- * returned. Only pending calls are kept in memory.
+ * Calls `onInvocation` for each client invocation. That callback returns a handler, which later
+ * receives the call's completion. Only pending calls are kept in memory.
  *
- * Returns the reason why the run's last wait for convergence was too short to blame anyone, if any.
+ * If the run's last wait for the replicas to converge ended too early to prove that data is
+ * missing, returns the reason. Otherwise returns undefined.
  */
 export function streamCalls(
   history: Iterable<Operation>,

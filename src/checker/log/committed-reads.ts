@@ -1,7 +1,12 @@
-// Checks that a transaction's records are polled only after it can have committed.
+// Checks that consumers of a Kafka-like log poll a transaction's records only after it can have
+// committed.
 //
-// A transaction commits after those whose records it polled. A depth-first search along these
-// write-read dependencies finds their cycles, and the latest invocation that each commit follows.
+// A transaction must commit after the transactions whose records it polled. A depth-first search
+// along these dependencies finds two anomalies:
+//
+// - `G1c`: the dependencies form a cycle, as when A polls B's record and B polls A's.
+// - `precommitted-read`: a record was polled too early. For example, A polls B's record, so A
+//   commits after B begins. But a consumer had polled A's record before B began.
 
 import { abbreviate } from '../verdict.ts';
 import { type Entry, quote } from './log.ts';
@@ -13,9 +18,12 @@ interface Visit {
   readonly transaction: Transaction;
   /** The index in `polled` of the dependency that the search is following. */
   next: number;
-  /** Its index in the search's path, while it is on that path. */
+  /** The transaction's index in the search's path, or undefined once the search has left it. */
   depth: number | undefined;
-  /** The latest invocation that must precede its commit, and the read that leads there. */
+  /**
+   * The history index of the latest invocation that must precede the transaction's commit. `cause`
+   * is the polled record through which the transaction depends on that invocation.
+   */
   notBefore: number;
   cause?: PolledEntry;
   isReported?: boolean;
@@ -56,7 +64,11 @@ export function checkCommittedReads(transactions: readonly Transaction[]): void 
   }
 }
 
-/** Applies a read of the last transaction on the path. A writer that polls nothing has no visit. */
+/**
+ * Processes one record that the last transaction on the path polled: updates `notBefore`, and
+ * reports a cycle if the record's writer is on the path. `writer` is undefined if the search does
+ * not visit the writer, for example because it polled nothing.
+ */
 function follow(path: readonly Visit[], read: PolledEntry, writer: Visit | undefined): void {
   const visit = path.at(-1)!;
   const notBefore = writer?.notBefore ?? read.entry.invoked;
@@ -85,7 +97,8 @@ function follow(path: readonly Visit[], read: PolledEntry, writer: Visit | undef
 
 function checkCommitTime({ transaction, notBefore, cause }: Visit): void {
   const early = transaction.sent.find(({ entry }) => entry.delivery !== undefined && entry.delivery.index < notBefore);
-  // Without a cause, the record was polled before it was sent, which is reported as a phantom.
+  // If `cause` is undefined, an early record was polled before its own transaction began.
+  // `order.ts` reports that as a `phantom`.
   if (early === undefined || cause === undefined) {
     return;
   }

@@ -1,12 +1,12 @@
 import { binarySearch } from '../../base/binary-search.ts';
 
-/** A position, and the history index of the first response that showed it. */
+/** A position in a log, and the history index of the first response that showed it. */
 export interface Mark {
   readonly position: number;
   readonly index: number;
 }
 
-/** Below every position, including offset 0. */
+/** The mark before any response. Its position is lower than every real one, including offset 0. */
 const noMark: Mark = { position: -1, index: -1 };
 
 /**
@@ -19,7 +19,8 @@ const noMark: Mark = { position: -1, index: -1 };
 export class HighWaterMark {
   /** The highest position so far, or -1. */
   position = noMark.position;
-  // Both lists ascend. There may be millions of steps, so they are not objects.
+  // The history index and the position of each step, in ascending order. Two arrays take less
+  // memory than millions of objects.
   readonly #indices: number[] = [];
   readonly #positions: number[] = [];
 

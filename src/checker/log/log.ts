@@ -1,13 +1,14 @@
-// The model behind the checkers `total-order`, `log` and `watch`. Their specification is "Ordered
-// logs" in docs/concepts/checkers.md.
+// The model of an ordered log that three checkers share: `total-order`, `log` and `watch`, called
+// the *variants*. Their specification is "Ordered logs" in docs/concepts/checkers.md.
 //
 // Each variant reads the history once, and tells a `Log` what the responses show. A *claim* says
-// that an entry is at a position: it is an acknowledgement or a delivery. In a correct history all
-// claims about an entry agree, so only the first of each sort is kept, and memory does not grow
-// with the number of readers. Claims that contradict an earlier one are kept as *conflicts*.
+// that an entry is at a position. It is either an *acknowledgement* to the entry's writer, or a
+// *delivery* to a reader. In a correct history all claims about an entry agree, so only its first
+// acknowledgement and first delivery are kept, and memory does not grow with the number of readers.
+// Claims that contradict an earlier claim are kept as *conflicts*.
 //
 // Most rules can only be applied at the end, because a write may be acknowledged or refused long
-// after readers have passed its position. They are in order.ts and agreement.ts.
+// after readers have passed its position. The rules are in `order.ts` and `agreement.ts`.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
@@ -20,7 +21,7 @@ import { HighWaterMark } from './high-water-mark.ts';
 /** Stands for a history index or a position that does not exist, or is not known. */
 export const none = -1;
 
-/** A response, as evidence. */
+/** A response that an anomaly can cite as evidence. */
 export interface Witness {
   /** The history index of the completion. */
   readonly index: number;
@@ -29,14 +30,25 @@ export interface Witness {
   readonly reader: string | undefined;
 }
 
-/** Something that was written or delivered. There may be millions, so the fields are flat. */
+/**
+ * A value that was written to the log or delivered from it. There may be millions of entries, so
+ * the fields avoid nested objects where possible.
+ */
 export class Entry {
   readonly value: unknown;
-  /** The invocation of its first write that did not fail or, if all failed, of the first one. */
+  /**
+   * The invocation index of the entry's first write that did not fail. If all its writes failed,
+   * this refers to the first write.
+   */
   invoked = none;
-  /** The last completion, if all its writes failed. */
+  /**
+   * If all writes of the entry failed, the completion index of the last write. Otherwise `none`.
+   */
   failed = none;
-  /** The position in the first claim. The remaining fields are claims of this position. */
+  /**
+   * The position that the first claim gave the entry. The fields below hold the first
+   * acknowledgement (its history index and node) and the first delivery at this position.
+   */
   position = none;
   acknowledged = none;
   acknowledgedBy: string | undefined;
@@ -52,7 +64,10 @@ export interface Claim extends Witness {
   readonly position: number;
 }
 
-/** Selects the entries that concern a reader. Only watches leave some out. */
+/**
+ * Selects the entries that a reader must receive. A watcher needs only the updates of the keys that
+ * it watches, and other readers need all entries.
+ */
 export type EntryFilter = (entry: Entry) => boolean;
 
 export const everyEntry: EntryFilter = () => true;
@@ -65,7 +80,9 @@ export interface Absence {
   readonly concerns: EntryFilter;
 }
 
-/** An anomaly without its key. `sentence` has no period. */
+/**
+ * The description of an anomaly. `Log.report` adds the log's key and the sentence's final period.
+ */
 interface Report {
   readonly sentence: string;
   readonly operations: readonly number[];
@@ -73,7 +90,10 @@ interface Report {
   readonly details: { readonly position: number; readonly [name: string]: unknown };
 }
 
-/** A variant's words for the parts of the model, and whether a position may have no entry. */
+/**
+ * What differs between the variants: whether a position may have no entry (a hole), and what
+ * messages call an entry and a position.
+ */
 interface Variant {
   readonly hasHoles: boolean;
   readonly entry: 'message' | 'record' | 'update';
@@ -87,7 +107,10 @@ export class Log {
   readonly variant: Variant;
   readonly entries: Entry[] = [];
   readonly highWaterMark = new HighWaterMark();
-  /** By position, the claims that contradict an earlier one about that position or their entry. */
+  /**
+   * For each position, the claims that conflict with an earlier claim: the position already had
+   * another entry, or the entry another position.
+   */
   readonly conflicts = new Map<number, Claim[]>();
   /** For an entry that was written in several attempts, the indices of all their operations. */
   readonly attempts = new Map<Entry, readonly number[]>();
@@ -122,7 +145,10 @@ export class Log {
     this.place(entry, position, witness);
   }
 
-  /** Records a claim that does not show when the log reached the position. */
+  /**
+   * Records a claim without raising the high-water mark, for a response that does not show when the
+   * log reached the position.
+   */
   place(entry: Entry, position: number, witness: Witness): void {
     this.#byPosition[position] ??= entry;
     if (entry.position === none) {
@@ -162,7 +188,10 @@ export class Log {
     }));
   }
 
-  /** The known entries that contradict an absence, in the order of the log. */
+  /**
+   * Returns the entries that a reader should have received in a range where it got none, in log
+   * order.
+   */
   missedBy({ first, last, concerns }: Absence): Entry[] {
     this.#sorted ??= this.entries.filter(({ position }) => position !== none).sort((a, b) => a.position - b.position);
     return this.#sorted.slice(...indicesBetween(this.#sorted, first, last)).filter(concerns);
@@ -226,7 +255,10 @@ export function claimsOf(entry: Entry): Claim[] {
   return claims;
 }
 
-/** A reader that diverges makes a claim for each later position, and spread syntax is slow. */
+/**
+ * Builds a claim. It avoids spread syntax for speed, because a reader that has diverged causes a
+ * conflict at every later position.
+ */
 function claimBy({ index, node, reader }: Witness, entry: Entry, position: number): Claim {
   return { entry, position, index, node, reader };
 }

@@ -1,5 +1,7 @@
-// The variant of the log checker for Kafka and its like. Each key is a log whose offsets may have
-// holes, and a reader is a consumer with a cursor for each key.
+// Checks Kafka-like systems, using the shared model of a log in `log.ts`. Each key is a partition:
+// a log in which some offsets may have no record. Each process is a consumer, whose *cursor* for a
+// key is the offset that it must poll next. A consumer that subscribes keeps no cursors between
+// polls, because a rebalance may move them.
 
 import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -20,7 +22,8 @@ export const transactionFunctions: readonly string[] = ['send', 'poll', 'txn'];
 
 export const offsetsVocabulary: Vocabulary = {
   name: 'log',
-  // With the last two, Jepsen replaces a client and prints the state of partitions.
+  // Jepsen's histories also have `crash`, which replaces a client, and `debug-topic-partitions`,
+  // which only prints the state of the partitions.
   functions: [...transactionFunctions, 'assign', 'subscribe', 'seek', 'crash', 'debug-topic-partitions'],
   needsInvocations: true,
 };
@@ -92,18 +95,30 @@ export function checkOffsets(history: Iterable<Operation>): CheckerResult {
 /** The state of one process as a reader. */
 interface Consumer {
   readonly process: Operation['process'];
-  /** After an abort, a consumer may go back to its committed offsets, which we do not know. */
+  /**
+   * The cursor for each key. `mayGoBack` is set after an aborted transaction, because the consumer
+   * may then rewind to its committed offsets, which the history does not show.
+   */
   cursors: Map<string, Cursor & { readonly mayGoBack?: boolean }>;
   isSubscribed: boolean;
 }
 
-/** Translates calls into claims about the logs of their keys. */
+/**
+ * Processes the calls, and records in each key's log which records were acknowledged or polled at
+ * which offsets.
+ */
 class Topic {
   readonly findings = new AnomalyCollector();
   readonly partitions = new Map<string, Partition>();
-  /** The transactions that send, except for lone sends with a known outcome, to save memory. */
+  /**
+   * The transactions that send records. To save memory, an operation with a single `send` is
+   * removed once its outcome is known.
+   */
   readonly transactions = new Set<Transaction>();
-  /** The index of the first final poll after which an unsubscribed process had no cursor. */
+  /**
+   * The history index of the first final poll by a consumer that had neither a subscription nor a
+   * cursor. Such a poll does not show where any log ends.
+   */
   blindFinalPoll: number | undefined;
   readonly #consumers = new Map<Operation['process'], Consumer>();
 
@@ -236,7 +251,7 @@ function seek({ cursors, isSubscribed }: Consumer, invocation: Operation): void 
 }
 
 function parseKeys(invocation: Operation): string[] {
-  // The keys of an empty map are nil in Clojure.
+  // Accept nil as an empty list, because Clojure returns nil for the keys of an empty map.
   const keys = invocation.value ?? [];
   if (!Array.isArray(keys) || !keys.every(isKey)) {
     throw malformed(invocation, 'the value must be a list of keys');

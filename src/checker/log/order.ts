@@ -1,4 +1,12 @@
-// The safety rules that all variants share: integrity, validity, total order and real-time order.
+// The safety rules that all log checkers share:
+//
+// - Integrity: a delivered entry was sent, and is in the log only once.
+// - Validity: an acknowledged entry is not replaced by another.
+// - Total order: all responses agree on the entry at each position.
+// - Real-time order: an entry comes after every position that was reached before it was sent.
+//
+// A *claim* is a response's statement that an entry is at a position: an acknowledgement to the
+// writer, or a delivery to a reader.
 
 import { addToList } from '../../base/multimap.ts';
 import { formatList } from '../verdict.ts';
@@ -61,7 +69,10 @@ function isDelivery({ reader }: Claim): boolean {
   return reader !== undefined;
 }
 
-/** Reports each acknowledged entry in whose place readers have another one. */
+/**
+ * Reports an acknowledged entry as `lost` if readers got a different entry at its position. Returns
+ * the lost entries.
+ */
 function reportReplaced(log: Log, disputes: Disputes, moved: ReadonlyMap<Entry, unknown>): Set<Entry> {
   const lost = new Set<Entry>();
   for (const [position, claims] of disputes) {
@@ -97,9 +108,9 @@ function onePerNode(claims: readonly Claim[]): Claim[] {
 }
 
 /**
- * Reports the positions at which two deliveries differ, or two acknowledgements. (If only one of
- * each differ, the entry is `lost` or has a `wrong-ack`.) Logs that have diverged usually go on
- * differing, so adjacent positions make one anomaly.
+ * Reports the positions at which two deliveries differ, or two acknowledgements. (An
+ * acknowledgement that differs from a delivery is reported as `lost` or `wrong-ack` instead.) Logs
+ * that have diverged usually go on differing, so adjacent positions make one anomaly.
  */
 function reportSplitBrains(log: Log, disputes: Disputes): void {
   const pairAt = (position: number) => {
@@ -139,7 +150,8 @@ function reportMoved(log: Log, claims: readonly Claim[], disputes: Disputes): vo
   const { entry } = claims[0]!;
   const deliveries = claims.filter(isDelivery);
 
-  // A reader with another entry at the first position has only one copy: that is a split brain.
+  // A delivery at a second position is a duplicate, unless its reader has a different entry at the
+  // first position. That reader has only one copy, and the disagreement is a split brain.
   const isCopyOf = (original: Claim, copy: Claim): boolean =>
     copy.position !== original.position &&
     !disputes.get(original.position)?.some((claim) => claim.reader === copy.reader && claim.entry !== entry);
@@ -167,7 +179,10 @@ function reportMoved(log: Log, claims: readonly Claim[], disputes: Disputes): vo
   }
 }
 
-/** Reports an entry that no write explains. Returns whether the entry is in order. */
+/**
+ * Reports an entry that was delivered although it had not been sent, or its write had failed.
+ * Returns true if there is nothing to report.
+ */
 function checkIntegrity(log: Log, entry: Entry): boolean {
   const { value, position, invoked, failed, delivery } = entry;
   if (delivery === undefined || (failed === none && invoked !== none && invoked < delivery.index)) {

@@ -7,7 +7,7 @@ import { type Cursor, memberOf, Readers } from './agreement.ts';
 import { type Entry, everyEntry, Log, none, type Witness } from './log.ts';
 import type { LogRecord } from './steps.ts';
 
-/** Jepsen's Kafka workload has its own names for these anomalies of all logs. */
+/** Maps the anomaly names that all log checkers share to the names in Jepsen's Kafka workload. */
 const kinds = {
   'failed-but-delivered': 'G1a',
   'split-brain': 'inconsistent-offsets',
@@ -21,7 +21,11 @@ interface Range {
   last: number;
 }
 
-/** The log of one key of the `log` checker. */
+/**
+ * One partition of a Kafka-like system: the log of one key, and the consumers that read it. A
+ * consumer's *cursor* is the offset that it must poll next, and a *witness* is the response that an
+ * anomaly cites as evidence.
+ */
 export class Partition {
   readonly key: string;
   readonly log: Log;
@@ -62,15 +66,19 @@ export class Partition {
   // The remaining methods may only be called once the whole history has been read.
 
   /**
-   * Finds a final read that began after a history index, that no response goes beyond, and that
-   * ends before `offset`. A read that a seek took past the offset says nothing about it.
+   * Finds a final read which shows that the log ends before `offset`. The read must have begun
+   * after the history index `index`, and reached the highest offset in any response. A read whose
+   * end is at or past `offset` does not count, because a seek may have jumped over that offset.
    */
   completeReadAfter(index: number, offset: number): Witness | undefined {
     const highest = this.log.highWaterMark.position;
     return this.#finalReads.findLast(({ invoked, end }) => invoked > index && end >= highest && end < offset)?.witness;
   }
 
-  /** Finds the lowest offset from `offset` on that has no known record and no cursor has passed. */
+  /**
+   * Returns the lowest offset from `offset` on where an unseen record could be: no known record has
+   * that offset, and no consumer has skipped it.
+   */
   firstFreeOffset(offset: number): number {
     this.#taken ??= mergeRanges([
       ...this.#placed().map(({ position }) => ({ first: position, last: position })),
@@ -93,7 +101,10 @@ export class Partition {
   }
 }
 
-/** Keeps the entries that were sent after all lower ones, so offsets and invocations ascend. */
+/**
+ * Returns the entries that were sent later than all entries at lower offsets. The result is sorted
+ * both by offset and by invocation, which allows a binary search.
+ */
 function sentAfterAllLower(entries: readonly Entry[]): Entry[] {
   const kept: Entry[] = [];
   for (const entry of entries.toSorted((a, b) => a.position - b.position)) {

@@ -1,6 +1,9 @@
-// The log of the `watch` checker. Its entries are updates, but watchers deliver single events, so
-// each event must be traced to its update. That is immediate for a put, whose value is unique.
-// Deletes all look alike, and are traced at the end by their revision.
+// The log of the `watch` checker, for stores such as etcd. Each entry is an *update*, which
+// atomically puts or deletes several keys, and its position is the store's *revision*.
+//
+// A watcher receives one event for each changed key under its prefix, so each event must be traced
+// back to its update. A put is identified at once by its unique value. Deletes have no value, so
+// they are matched by revision once the whole history has been read.
 
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -19,9 +22,12 @@ import {
 } from './log.ts';
 
 interface Update {
-  /** The keys that it is known to change: its puts, and the deletes that some response shows. */
+  /**
+   * The keys that the update is known to change: those that it puts, and those whose deletion some
+   * response shows.
+   */
   readonly changed: Set<string>;
-  /** The keys that it may have deleted. */
+  /** The keys that the update may have deleted. Deleting a missing key changes nothing. */
   deletes: readonly string[];
 }
 
@@ -29,7 +35,10 @@ interface Update {
 interface Revision {
   readonly keys: Set<string>;
   readonly deletes: { readonly key: string; readonly witness: Witness }[];
-  /** For each prefix, the response with the fewest keys. If any is incomplete, this one is. */
+  /**
+   * For each watched prefix, the response with the fewest keys at this revision. If any response
+   * lacks a part of the update, this response does.
+   */
   readonly smallest: Map<string, { readonly keys: readonly string[]; readonly witness: Witness }>;
 }
 
@@ -92,7 +101,10 @@ export class Revisions {
     }
   }
 
-  /** Selects the updates that changed a key with this prefix. One prefix always has one filter. */
+  /**
+   * Returns a filter for the updates that changed a key with this prefix. Filters are cached,
+   * because `Readers` uses them as map keys.
+   */
   under(prefix: string): EntryFilter {
     return getOrCreate(
       this.#filters,
@@ -110,7 +122,10 @@ export class Revisions {
     return this.#delivered.get(position)?.keys.has(key) ?? false;
   }
 
-  /** Traces the deletes and checks atomicity. `absences` are all that readers have stated. */
+  /**
+   * Traces each delete event to its update, and checks that watchers received each update whole.
+   * `absences` lists all ranges of revisions in which some watcher received nothing.
+   */
   check(absences: readonly Absence[]): void {
     const matched = this.#matchUnknownRevisions(absences);
     for (const [position, revision] of this.#delivered) {
@@ -118,7 +133,8 @@ export class Revisions {
       for (const { key, witness } of revision.deletes) {
         this.#traceDelete(key, position, entry, witness);
       }
-      // If the revision is disputed, the events may belong to different updates.
+      // Skip the atomicity check if responses disagree about the update at this revision, because
+      // the events may then belong to different updates.
       if (entry !== undefined && !this.log.conflicts.has(position)) {
         this.#checkAtomic(entry, revision);
       }
@@ -162,7 +178,8 @@ export class Revisions {
 
   /**
    * Finds an update of unknown outcome for each revision at which only deletes were seen. An update
-   * fits if it deletes those keys, began in time, and has no put that a reader should have seen.
+   * fits if it deletes those keys, began before the store reached the revision, and has no put that
+   * a reader should have seen.
    */
   #matchUnknownRevisions(absences: readonly Absence[]): Map<number, Entry> {
     const byDeletedKey = new Map<string, Entry[]>();
@@ -187,7 +204,7 @@ export class Revisions {
         entry.invoked < reachedIndex &&
         deletes.every(({ key }) => this.#updates.get(entry)!.deletes.includes(key)) &&
         !readers.some((concerns) => concerns(entry));
-      // The latest update is the likeliest.
+      // Try the latest update first, because it is the likeliest match.
       candidates.set(position, byDeletedKey.get(deletes[0]!.key)!.filter(fits).reverse());
     }
     return maxMatching(candidates);
@@ -199,8 +216,9 @@ function putId(key: string, value: unknown): string {
 }
 
 /**
- * Gives as many positions as possible a candidate of their own, by augmenting paths (Kuhn, 1955).
- * If 5 may be A or B and has taken A, and 6 can only be A, then 6 takes A and moves 5 to B.
+ * Computes a maximum bipartite matching of revisions to their candidate updates, by augmenting
+ * paths (Kuhn, 1955). For example, revision 5 fits the updates A and B, and is matched with A. If
+ * revision 6 fits only A, then 6 gets A, and 5 moves to B.
  */
 function maxMatching(candidates: ReadonlyMap<number, readonly Entry[]>): Map<number, Entry> {
   const positions = new Map<Entry, number>();

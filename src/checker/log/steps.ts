@@ -1,4 +1,5 @@
-// Parses the steps of the operations `send`, `poll` and `txn` of the `log` checker.
+// Parses the operations `send`, `poll` and `txn` of the checker for Kafka-like logs. The value of
+// each is a list of *steps*, such as `[["send","k",5],["poll"]]`.
 
 import { stringify } from '../../base/stringify.ts';
 import { isNumber, isRecord, recordOf } from '../../base/value-checks.ts';
@@ -9,10 +10,13 @@ export type LogRecord = readonly [offset: number, value: unknown];
 
 export interface Send {
   readonly f: 'send';
-  /** Keys are strings here, because a poll has them as the names of fields. */
+  /** The key as a string, so that it matches the property names in a poll's result. */
   readonly key: string;
   readonly value: unknown;
-  /** The result, if it has an offset. A faulty system may name another record than was sent. */
+  /**
+   * The acknowledgement, if it has an offset. In a faulty system, its key or value may differ from
+   * what was sent.
+   */
   readonly ack?: { readonly key: string; readonly offset: number; readonly value: unknown };
 }
 
@@ -36,7 +40,8 @@ export function parseSteps(invocation: Operation): Step[] {
     if (!Array.isArray(step) || step[0] !== 'poll') {
       return parseSend(invocation, step);
     }
-    // A call that was recorded as one object has its result here, whose fields are lists.
+    // Refuse a poll whose argument maps keys to offsets. A map from keys to lists is allowed: it is
+    // the poll's result, in histories that record invocation and completion as one object.
     if (Object.values(recordOf(step[1])).some(isNumber)) {
       throw malformed(invocation, 'a poll continues at its cursors: record its offsets as a seek before it');
     }

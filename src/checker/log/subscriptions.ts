@@ -7,7 +7,11 @@ import type { CheckerResult, FaultRecord } from '../verdict.ts';
 
 const excuses = { ...inconclusiveWaits, progressing: 'deliveries went on; raise --recovery-timeout or lower --rate' };
 
-/** Checks that every subscription still open after the faults delivered a last write, or ended. */
+/**
+ * Checks that subscriptions, such as watches, survive faults. After healing the faults, the run
+ * makes one more write. Every subscription that is still open must deliver that write or end with
+ * an error.
+ */
 export function checkSubscriptions(history: readonly Operation[]): CheckerResult {
   const stats = { reached: 0, ended: 0 };
   let doubt: string | undefined;
@@ -45,7 +49,10 @@ export function checkSubscriptions(history: readonly Operation[]): CheckerResult
   return { valid: true, untested: stats.reached === 0, reason, anomalies: [], stats };
 }
 
-/** Names the first fault during the silence, or else the last one before it. */
+/**
+ * Says since when a subscription has delivered nothing, and names the first fault in that period,
+ * or else the last fault before it.
+ */
 function describeSilence(sinceNs: number, faults: readonly FaultRecord[]): string {
   const silence = `It has been silent since ${formatElapsed(sinceNs)}`;
   const fault = faults.find(({ endTime = sinceNs }) => endTime >= sinceNs) ?? faults.at(-1);

@@ -1,5 +1,7 @@
-// The variant of the log checker for broadcasts. Positions have no holes, and a reader is one boot
-// of a node, whose deliveries clients read in ranges.
+// Checks total order broadcast, using the shared model of a log in `log.ts`. Every position of the
+// log holds a message. Clients call `deliveries` to read a range of the messages that a node has
+// delivered. Each *boot* of a node, which lasts from one start to the next, counts as a separate
+// reader of the log.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
@@ -67,7 +69,7 @@ interface Stats {
   endReads: number;
 }
 
-/** How many positions of a log no read of a node's last boot returned. */
+/** `unread` counts the log positions that were never read from the node's last boot. */
 interface Coverage {
   readonly node: string;
   readonly unread: number;
@@ -121,7 +123,10 @@ interface Attempt {
   hasFailed: boolean;
 }
 
-/** Translates the calls on one key into claims about its log. */
+/**
+ * Processes the calls on one key, and records in its log which messages were acknowledged or
+ * delivered at which positions.
+ */
 class BroadcastLog {
   readonly #log: Log;
   readonly #readers: Readers;
@@ -129,7 +134,7 @@ class BroadcastLog {
   readonly #stats: Stats;
   readonly #byMessage = new Map<string, Entry>();
   readonly #attempts = new Map<Entry, Attempt[]>();
-  /** Each member's boots, by number. */
+  /** Each node's boots, by boot number. */
   readonly #boots = new Map<string, Map<number, Boot>>();
 
   constructor(key: Operation['key'], findings: AnomalyCollector, stats: Stats) {
@@ -157,7 +162,10 @@ class BroadcastLog {
     }
   }
 
-  /** Like `Readers.check`. */
+  /**
+   * Reports the log's anomalies, and returns how many messages the final reads lack. `cutShort` is
+   * the reason why the run did not wait long enough for the nodes to catch up, if any.
+   */
   check(cutShort: string | undefined): number {
     // A message can only have been committed by an attempt that did not fail.
     for (const [entry, attempts] of this.#attempts) {
@@ -171,7 +179,8 @@ class BroadcastLog {
     }
 
     const missing = this.#readers.check(cutShort);
-    // Other anomalies usually leave holes too, and explain them better.
+    // Look for positions without a message only if nothing else was found. Other anomalies usually
+    // cause such holes too, and explain them better.
     if (this.#findings.total === 0) {
       checkNoHoles(this.#log);
     }
@@ -276,7 +285,8 @@ class BroadcastLog {
     const end = isEmpty ? requested - 1 : from + messages.length - 1;
     log.highWaterMark.raise(Math.max(snapshot, isEmpty ? 0 : end), index);
     messages.forEach((message, offset) => {
-      // Nodes usually agree, and a comparison is much faster than a lookup.
+      // Try the entry that is already known at this position first. Nodes usually agree, and a
+      // comparison is much faster than a map lookup.
       const expected = log.at(from + offset);
       log.claim(expected?.value === message ? expected : this.#entry(message), from + offset, witness);
     });
@@ -322,9 +332,10 @@ class BroadcastLog {
 }
 
 /**
- * Checks that there are enough messages for the positions whose message no response shows. Each
- * needs its own message of unknown outcome, sent before the log reached that position. Lower
- * positions are reached earlier, so it is best to hand out the messages in the order of sending.
+ * Checks that every position can hold a message. If no response shows the message at a position, it
+ * must be a message with an unknown outcome that was sent before the log reached that position.
+ * Each such message can fill only one position. Lower positions are reached earlier, so the
+ * messages are assigned in the order in which they were sent.
  */
 function checkNoHoles(log: Log): void {
   const spare = log.entries.filter(isUnplaced).sort((a, b) => b.invoked - a.invoked);

@@ -1,5 +1,6 @@
-// The rules about the sends of one transaction: its outcome, send order and atomicity. See
-// "Transactions in a log" in docs/concepts/checkers.md.
+// Tracks whether a transaction on a Kafka-like log committed, and checks that its records are all
+// in the log, in the order in which it sent them. See "Transactions in a log" in
+// docs/concepts/checkers.md.
 
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -19,13 +20,16 @@ export interface PolledEntry extends KeyedEntry {
 
 export class Transaction {
   readonly invoked: number;
-  /** These are in the order of the steps. */
+  /** The records that the transaction sent and polled, each in the transaction's own order. */
   readonly sent: readonly KeyedEntry[];
   readonly polled: PolledEntry[] = [];
   #isAborted = false;
-  /** The index of its completion, if that acknowledges a commit. */
+  /** The history index of the completion that acknowledged the commit, or Infinity. */
   #acknowledged = Number.POSITIVE_INFINITY;
-  /** The results in an `info` completion only count if the transaction turns out to commit. */
+  /**
+   * The results of an `info` completion. They count only if the transaction turns out to have
+   * committed.
+   */
   #indeterminate: { readonly sends: readonly Send[]; readonly witness: Witness } | undefined;
 
   constructor(invoked: number, sent: readonly KeyedEntry[]) {
@@ -48,7 +52,11 @@ export class Transaction {
     }
   }
 
-  /** Returns the index of the first completion that shows its commit, if there is one. */
+  /**
+   * Returns the history index of the first evidence that the transaction committed: its
+   * acknowledgement, or a poll of one of its records. Returns undefined if there is none, or if the
+   * transaction aborted.
+   */
   committedBy(): number | undefined {
     const index = this.sent.reduce((min, { entry }) => Math.min(min, entry.delivery?.index ?? min), this.#acknowledged);
     return this.#isAborted || index === Number.POSITIVE_INFINITY ? undefined : index;
@@ -110,7 +118,12 @@ export function checkAtomicity(transaction: Transaction, trustsFinalReads: boole
   }
 }
 
-/** Finds a response that bounds a record's offset, such that no offset below the bound is left. */
+/**
+ * Tries to prove that a committed record, which no consumer polled, is not in the log. It finds the
+ * lowest offset that the record could have. The proof is then either a record at a lower offset
+ * that was sent after the commit, or a final read that ends below that offset. Returns undefined if
+ * there is no proof.
+ */
 function proveAbsent({ partition, entry }: KeyedEntry, committed: number, trustsFinalReads: boolean) {
   const { log } = partition;
   let lowest = entry.position;

@@ -1,5 +1,9 @@
-// The variant of the log checker for etcd's watches. Revisions may have holes, and a reader is a
-// subscription to a prefix. This file follows the subscriptions; revisions.ts has the log.
+// Checks etcd-style watches, using the shared model of a log in `log.ts`. This file follows the
+// watchers, and `revisions.ts` keeps the log of updates.
+//
+// A *subscription* is an open watch on a key prefix. Its *cursor* is the next revision that it must
+// receive. A *watch from now* names no start revision, so its start must be inferred from the
+// updates that began after it was opened.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -68,9 +72,15 @@ export function checkWatch(history: Iterable<Operation>): CheckerResult {
 interface Subscription {
   readonly prefix: string;
   cursor: Cursor;
-  /** The revision of its latest event or progress; at first, the one before its start. */
+  /**
+   * The revision of the latest event or progress notification. Initially, the start revision minus
+   * 1.
+   */
   latest: number;
-  /** For a watch from now that has no cursor yet, the number of entries that began before it. */
+  /**
+   * For a watch from now, the number of updates that began before it was opened. Undefined for
+   * other watches, and once the first response has set the cursor.
+   */
   earlierEntries: number | undefined;
 }
 
@@ -86,7 +96,10 @@ interface Cancellation {
   readonly witness: Witness;
 }
 
-/** Translates calls into claims about the log of revisions. */
+/**
+ * Processes the calls, and records in the log which updates were acknowledged or delivered at which
+ * revisions.
+ */
 class WatchedStore {
   readonly findings = new AnomalyCollector();
   readonly #revisions = new Revisions(this.findings);
@@ -96,9 +109,15 @@ class WatchedStore {
   /** The compactions that have not failed, in the order of their invocations. */
   readonly #compactions = new Set<Compaction>();
   readonly #cancellations: Cancellation[] = [];
-  /** The first move of each watch from now. Later acknowledgements show where it had to start. */
+  /**
+   * For each watch from now, the revisions that it passed up to its first response. They are
+   * checked at the end, when the acknowledgements show where the watch had to start.
+   */
   readonly #firstMoves: { readonly earlierEntries: number; readonly passed: Absence }[] = [];
-  /** The indexes at which an operator's actions began. Any of them may have compacted. */
+  /**
+   * The history indices at which operator actions, such as snapshots, began. Any action may have
+   * compacted the log.
+   */
   readonly #actions: number[] = [];
   /** The acknowledged update with the highest revision. */
   #lastUpdate = { invoked: none, revision: none };
@@ -125,7 +144,10 @@ class WatchedStore {
     }
   }
 
-  /** Like `Readers.check`. */
+  /**
+   * Reports the anomalies, and returns how many updates the final reads lack. `cutShort` is the
+   * reason why the run did not wait long enough for the watchers to catch up, if any.
+   */
   check(cutShort: string | undefined): number {
     const readers = this.#readers;
     for (const { earlierEntries, passed } of this.#firstMoves) {
@@ -308,11 +330,15 @@ class WatchedStore {
     }
   }
 
-  /** Returns the lowest acknowledged revision after the first `earlierEntries`, or Infinity. */
+  /**
+   * Returns the latest revision at which a watch from now may have started: the lowest acknowledged
+   * revision among the updates after the first `earlierEntries`. Returns Infinity if there is none.
+   */
   #latestStart(earlierEntries: number): number {
     const { entries } = this.#log;
     let lowest = { position: Number.POSITIVE_INFINITY, acknowledged: Number.POSITIVE_INFINITY };
-    // An update that begins after an acknowledgement must get a higher revision.
+    // Stop at the first update that began after `lowest` was acknowledged, because all updates from
+    // there on must have higher revisions.
     for (let index = earlierEntries; index < entries.length && entries[index]!.invoked < lowest.acknowledged; index++) {
       const entry = entries[index]!;
       if (entry.acknowledged !== none && entry.position !== none && entry.position < lowest.position) {
@@ -346,7 +372,7 @@ class WatchedStore {
     }
   }
 
-  /** `events` are those of one revision in one response. */
+  /** Checks and records the events that one response delivered for one revision. */
   #deliver(subscription: Subscription, events: readonly WatchEvent[], witness: Witness): void {
     const { cursor, prefix } = subscription;
     const [revision] = events[0]!;

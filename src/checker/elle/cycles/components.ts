@@ -39,8 +39,8 @@ export function findComponents({ starts, edges }: Graph): Int32Array {
   };
 
   const leave = (node: number): void => {
-    // A node that reaches no earlier one is the first of its component. The others are above it on
-    // the stack.
+    // If a node reaches no unlabelled node that was visited before it, it is the root of its
+    // component. The component's other nodes are above it on the stack.
     if (lowLinks[node] === visitNumbers[node]) {
       while (components[node] === none) {
         const member = unlabelled[--unlabelledCount]!;
@@ -87,7 +87,8 @@ export function nodesOfComponents(components: Int32Array, transactions: number):
   const result: Int32Array[] = [];
   for (let component = 0; component < components.length; component++) {
     const nodes = members.subarray(starts[component], starts[component + 1]);
-    // Transactions have lower numbers than helper nodes, so the second node decides.
+    // A graph numbers its transactions before its other nodes. So a sorted component has at least
+    // two transactions if its second node is a transaction.
     if (nodes.length >= 2 && nodes[1]! < transactions) {
       result.push(nodes);
     }

@@ -203,7 +203,10 @@ export class CycleSearch {
     return best ?? 'absent';
   }
 
-  /** Determines which anchors are worth a search. */
+  /**
+   * Determines which anchors are closable, meaning that allowed edges lead from the head back to
+   * the tail. Only these anchors can lie on a cycle.
+   */
   #findClosable({ cycleClass, allowed }: Pattern, { heads, tails }: Anchors): Closability {
     const { beforeRw, updatesOnly } = cycleClass;
     const { graph } = this.#subgraph;
@@ -220,8 +223,8 @@ export class CycleSearch {
       return { isClosable, ranks: null };
     }
 
-    // Otherwise, look for a path back in the graph of allowed edges. Its order also prunes the
-    // searches that follow.
+    // Otherwise, look for a path back in the graph of allowed edges. That graph's topological order
+    // also prunes the searches that follow.
     const paths = filterEdges(
       graph,
       (kind, from) => hasKind(allowed, kind) && !(updatesOnly && this.#isReadOnly(from)),

@@ -116,7 +116,10 @@ class CycleFinder {
     }
   }
 
-  /** Reports cycles if every order of the component's unobserved writes has one. */
+  /**
+   * Tries the possible orders of the writes that no read observed. Reports cycles only if every
+   * order produces a cycle in the component.
+   */
   #searchUnreadOrders(subgraph: Subgraph): void {
     const { targets } = this.#request;
     const writers = this.#analysis.unreadWriters(subgraph);

@@ -106,8 +106,8 @@ export class GraphBuilder {
     const suffixChain = this.#chain(writers.toReversed()).reverse();
     const positionOf = new Map(writers.map((writer, position) => [writer, position]));
     for (const reader of readers) {
-      // A reader that is no writer counts as standing after them all, so one edge reaches every
-      // writer.
+      // A reader that is not among the writers gets the position after the last writer, so that one
+      // edge reaches them all.
       const position = positionOf.get(reader) ?? writers.length;
       const before = prefixChain[position - 1];
       const after = suffixChain[position + 1];

@@ -92,7 +92,10 @@ class Timeline {
   readonly #kind: number;
   /** The latest point in time, or `none` before the first completion. */
   #timeNode: number = none;
-  /** Whether a transaction has begun since that point. The next completion then needs a new one. */
+  /**
+   * Whether a transaction has begun since `#timeNode`. If so, the next completion needs a new point
+   * in time.
+   */
   #hasSuccessor = false;
 
   constructor(graph: GraphBuilder, kind: number) {

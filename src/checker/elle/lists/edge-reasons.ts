@@ -28,7 +28,10 @@ interface Dependency {
   readonly kind: 'ww' | 'wr' | 'rw';
 }
 
-/** Each explains an edge by one mop of its target, or returns null if that mop is not the cause. */
+/**
+ * The functions that explain each kind of edge. Each examines one mop of the edge's target
+ * transaction, and returns null if that mop did not cause the edge.
+ */
 const explainers = { wr: explainWr, ww: explainWw, rw: explainRw };
 
 /** Returns the reason for an edge, or null if no mop accounts for it. */
@@ -50,7 +53,7 @@ export function explainListEdge(order: ListOrder, edge: Dependency): string | nu
   return null;
 }
 
-/** Explains that a read of `to` ends with an append of `from`. */
+/** Explains that transaction `to` read a list that ends with an element appended by `from`. */
 function explainWr(order: ListOrder, { from, to }: Dependency, readMop: number): string | null {
   const { transactions } = order;
   const list = transactions.operands[readMop]!;
@@ -65,7 +68,7 @@ function explainWr(order: ListOrder, { from, to }: Dependency, readMop: number):
   return `${reader} read ${formatRead(order, readMop)}, with ${writer}'s append of ${element}`;
 }
 
-/** Explains that an append of `to` directly follows one of `from`. */
+/** Explains that an append by transaction `to` directly follows an append by `from`. */
 function explainWw(order: ListOrder, { from, to }: Dependency, appendMop: number): string | null {
   const { transactions, positions } = order;
   const earlierVersion = findPrecedingVersion(order, appendMop);
@@ -106,7 +109,7 @@ function findPrecedingVersion(order: ListOrder, appendMop: number): number {
   return none;
 }
 
-/** Explains that `to` is the first writer that a read of `from` missed. */
+/** Explains that a read by transaction `from` missed the next append, which `to` made. */
 function explainRw(order: ListOrder, edge: Dependency, appendMop: number): string | null {
   const { transactions } = order;
   const readMop = findReadThatMissed(order, edge, appendMop);
@@ -120,7 +123,10 @@ function explainRw(order: ListOrder, edge: Dependency, appendMop: number): strin
   return `${reader} read ${formatRead(order, readMop)} and so did not see ${writer}'s append of ${element}`;
 }
 
-/** Returns a read of `from` that missed the append, and no known writer before `to`, or `none`. */
+/**
+ * Returns a read by transaction `from` that missed the append by `to`, and is not known to have
+ * missed an earlier append by another transaction. Returns `none` if there is no such read.
+ */
 function findReadThatMissed(order: ListOrder, { from, to }: Dependency, appendMop: number): number {
   const { starts, keys, operands, writes } = order.transactions;
   const key = keys[appendMop]!;

@@ -36,7 +36,7 @@ export function reportListAnomalies(order: ListOrder, report: ReportAnomaly): vo
 interface ReadProblem {
   /** The rest of a sentence that begins like `T5 read x = [1 2]`. */
   readonly detail: string;
-  /** The element that proves it. */
+  /** The list element that proves the anomaly. */
   readonly element?: string;
   /** The other transactions involved. */
   readonly others?: readonly number[];
@@ -273,8 +273,9 @@ class ListScan {
   }
 
   /**
-   * Returns what a read should return, by its own transaction: the `earlierList` it read from
-   * the key (`none` if there was none), followed by the versions `appended` since.
+   * Returns what a read should return, given the earlier operations of its transaction: the list
+   * that the transaction last read from the key (`earlierList`, or `none`), followed by the
+   * versions that it has `appended` since.
    */
   #expectationOf(mop: number): { readonly earlierList: number; readonly appended: readonly number[] } {
     const { operands, writes } = this.#transactions;

@@ -47,7 +47,8 @@ import { findSkippedAppends } from './skipped-appends.ts';
  * Alvaro 2020). Appends that no read observes are ordered last.
  */
 export function analyzeLists(history: Iterable<Operation>): Analysis {
-  // The lists need the table of versions, which the reader passes to this callback before it reads.
+  // `ReadLists` needs the table of versions, which `readTransactions` passes to this callback
+  // before it reads the history.
   let lists!: ReadLists;
   const transactions = readTransactions(history, (versions) => {
     lists = new ReadLists(versions);

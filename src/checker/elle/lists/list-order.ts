@@ -104,7 +104,8 @@ export function writerAt(
 }
 
 /**
- * Returns the transaction that appended the first element that a compatible read missed, or `none`.
+ * Returns the transaction that appended the first element that a read missed, or `none`. The read
+ * must be a prefix of the key's longest list (`isCompatible`).
  */
 export function nextWriter({ lists, offsets, successors }: ListOrder, key: number, read: number): number {
   return successors[offsets[key]! + lists.length(read)]!;

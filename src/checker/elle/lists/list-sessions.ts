@@ -110,7 +110,7 @@ function checkAccess(
     if (session.readLength > position) {
       reportAfter(session.read, 'non-monotonic-reads');
     }
-    // A list of length n has only the positions below n.
+    // The read missed the process's own append if the list ends before that element's position.
     if (session.appendPosition >= position) {
       reportAfter(session.append, 'missing-your-writes');
     }

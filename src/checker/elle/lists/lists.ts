@@ -8,7 +8,7 @@ import { none, toValue, type Value, type Versions } from '../versions.ts';
  */
 interface Chain {
   readonly elements: Value[];
-  /** The number of each element (see `Versions`). */
+  /** The ID of each element. An element of a key is also called a version (see `Versions`). */
   readonly versions: number[];
   /** The position of the first duplicate element, or `none`. */
   duplicateAt: number;

@@ -49,7 +49,8 @@ interface KeyOperations {
  */
 export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
   const graph = new GraphBuilder(subgraph.nodes.length, 8 * subgraph.nodes.length);
-  // The transaction to which each new node belongs, after the nodes of the component.
+  // Maps each node to its number in the whole graph. The component's own nodes come first. An
+  // operation's node maps to its transaction, and a new helper node to `none`.
   const nodes = [...subgraph.nodes];
   const addNode = (transaction: number): number => {
     nodes.push(transaction);

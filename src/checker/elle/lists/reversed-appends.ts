@@ -50,14 +50,17 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
       report('cyclic-versions', transaction, () => describeReversal(order, transaction, before, mop));
     }
 
-    // Forget this transaction's appends before the next one.
+    // Reset `latestAppends` for the next transaction.
     for (let mop = start; mop < end; mop++) {
       latestAppends[keys[mop]!] = none;
     }
   }
 }
 
-/** Describes two appends of `writer`, given in its own order, and a read that contradicts it. */
+/**
+ * Describes how a read contradicts the order in which `writer` made the appends `first` and
+ * `second`.
+ */
 function describeReversal(order: ListOrder, writer: number, first: number, second: number) {
   const { transactions, positions } = order;
   const { owners, keys, operands, versions } = transactions;

@@ -3,9 +3,12 @@ import { none } from '../versions.ts';
 import { isAmbiguous, type ListOrder } from './list-order.ts';
 
 /**
- * Finds the acknowledged appends that a list has grown past: no read shows them, but the longest
- * read has an element from a transaction that began after the acknowledgement. Lag cannot explain
- * that. The result maps each such append to its evidence.
+ * Finds acknowledged appends that were lost although later appends survived, and maps each to its
+ * evidence.
+ *
+ * For example, the append of 2 is acknowledged, and another transaction then begins and appends 3.
+ * No read shows 2, and the key's longest read is [1 3]. A lagging replica cannot explain that,
+ * because it would lack 3 too.
  */
 export function findSkippedAppends(order: ListOrder): Map<number, SkippedWrite> {
   const { transactions, lists } = order;
@@ -23,7 +26,10 @@ export function findSkippedAppends(order: ListOrder): Map<number, SkippedWrite> 
   return skipped;
 }
 
-/** For each key, its longest read and the last to begin of the writers that this read shows. */
+/**
+ * Returns each key's longest read. `laterWriter` is the transaction that began last among those
+ * whose elements the read contains.
+ */
 function newestElements({ transactions, lists }: ListOrder): Map<number, SkippedWrite> {
   const { writes, keys, operands, invocations } = transactions;
   const lengthOf = (read: number | undefined): number => (read === undefined ? 0 : lists.length(operands[read]!));

@@ -17,8 +17,8 @@ import type { SearchBudget } from './order-search.ts';
 import { WriteOrders } from './read-axioms.ts';
 
 /**
- * The maximum number of chains (sequences of causally ordered transactions) handled in one pass
- * over the graph. This bounds memory use, since a pass needs one integer per node for each chain.
+ * The maximum number of chains that one pass over the graph handles. This bounds memory use, since
+ * a pass needs one integer per node for each chain.
  */
 const maxChainsPerPass = 64;
 
@@ -186,7 +186,8 @@ function inferWriteOrders(pass: Pass, accesses: Accesses, orders: WriteOrders): 
       const selfOffset = pass.chains.chainOf[reader] === chain ? 1 : 0;
       const knownToReader = clockOf(pass, reader, chain) - selfOffset;
 
-      // The writes that the writer of `state` knew are ordered before it already.
+      // `state` is the value that was read. Writes that its writer knew are already ordered before
+      // it, and need no new edge.
       const knownToWriter = writer === none ? 0 : clockOf(pass, writer, chain);
       if (knownToReader <= knownToWriter) {
         continue;

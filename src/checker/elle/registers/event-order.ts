@@ -32,7 +32,9 @@ export class EventOrder {
   readonly #previousEdges = new IntList();
   readonly #sources = new IntList();
   readonly #edges = new IntList();
-  /** For each added edge, the guesses that it depends on. A guess depends on itself. */
+  /**
+   * For each added edge, the guesses that it depends on. An edge that is a guess lists only itself.
+   */
   readonly #choices: Choices[] = [];
   /**
    * For each node: the number of the last search that visited it, its parent in that search, and
@@ -121,7 +123,7 @@ export class EventOrder {
    */
   add(from: number, to: number, kind: number, causes: Choices | null): void {
     if (!this.isBefore(from, to)) {
-      // This finds no path, but marks the nodes that must move.
+      // The search finds no path, but it marks the nodes that `#moveVisited` must move.
       this.#isReachable(to, from);
       this.#moveVisited(this.#positions[to]!, this.#positions[from]!);
     }

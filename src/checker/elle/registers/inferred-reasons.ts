@@ -26,7 +26,8 @@ export function explainInference(
   const first = name(from);
   const second = name(to);
 
-  // States beyond the versions are initial values (see `Accesses`).
+  // `before` is the number of a value. Written values are numbered first, and the keys' initial
+  // values after them (see `Accesses`).
   const isWritten = before < versions.count;
   const earlier = versions.format(before);
   const later = versions.format(after);

@@ -294,7 +294,7 @@ export class IsolationChecker {
    * impossible.
    */
   #search(rule: OrderRule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
-    // The cached searches cover all accesses, so a search over fewer cannot resume them.
+    // The cached searches cover all reads and writes, so a search over a subset starts afresh.
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
     const openLevels = new Set(this.#strictestFirst(rule, scope));
     let previousSearch: OrderSearch | null = null;
@@ -490,7 +490,8 @@ export class IsolationChecker {
 
 /**
  * Picks the first pair of writers that no path in `graph` connects, and deducts the work from
- * `remaining`. Once that is exhausted any pair will do, because the search is about to stop.
+ * `remaining`. If the budget runs out, returns the current pair unchecked, because the search is
+ * about to stop.
  */
 function pickUnordered(
   graph: Graph,

@@ -181,8 +181,8 @@ export class OrderSearch {
     const { rule, accesses, writeOffset } = this.#events;
     const writer = accesses.writers[state]!;
     const otherWriter = accesses.writers[other]!;
-    // An earlier writer of a key must finish before the later one reads its snapshot. Under
-    // `prefix`, only before it writes.
+    // Returns the event of a transaction before which an earlier writer of the same key must have
+    // finished: the read of its snapshot or, under the `prefix` rule, its write.
     const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + writeOffset : transaction);
 
     const first: InferredEdge = {

@@ -60,9 +60,9 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrder
 }
 
 /**
- * A writer's writes are scanned if it has at most this many for each read of the reader. Otherwise
- * the reader's keys are looked up among them. Going through the smaller side gives the O(n^1.5)
- * bound.
+ * Decides how to find the keys that a reader and a writer share. If the writer has at most this
+ * many writes per read of the reader, its writes are scanned. Otherwise each of the reader's keys
+ * is looked up among the writes. Scanning the smaller side gives the O(n^1.5) bound.
  */
 const maxScannedWritesPerRead = 2;
 
@@ -106,7 +106,7 @@ class DirectInference {
       this.#lastRead[key] = read;
     }
 
-    // Compare them with the writes of each transaction that the reader read from.
+    // Compare the reads with the writes of each transaction that the reader read from.
     for (let read = start; read < end; read++) {
       const state = reads[read]!;
       const writer = writers[state]!;

@@ -1,5 +1,8 @@
-// The anomalies of register histories that show without knowing the order of writes. The README has
-// a table of their names, and `transactions.ts` explains micro-operations (*mops*) and versions.
+// Finds the anomalies of register histories that can be detected without knowing the order of
+// writes. The README of `elle/` has a table of their names.
+//
+// A *mop* (micro-operation) is one read or write of a transaction, and a *version* is a value
+// written to a key. Both are represented by numbers (see `transactions.ts`).
 
 import { beganAfter, isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector } from '../lost-updates.ts';

@@ -1,6 +1,9 @@
 // Orders the writes of each register by the revisions that the database reported, such as etcd's
 // `mod_revision`. If x = a has revision 17 and x = b has 12, then b was written before a. Every
 // order known in this way is one less for the search to guess.
+//
+// A *version* is a value written to a key, and a *mop* (micro-operation) is one read or write of a
+// transaction. Both are represented by numbers (see `transactions.ts`).
 
 import { addToList } from '../../../base/multimap.ts';
 import { compareRevisions, type Revision } from '../../revision.ts';
@@ -10,15 +13,15 @@ import type { Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
 import type { VersionEdge } from './version-order.ts';
 
-/** A version number (a revision or timestamp) that the database reported for one read or write. */
+/** The revision, which may be a timestamp, that the database reported for one read or write. */
 interface RevisionReport {
   readonly mop: number;
   readonly revision: Revision;
 }
 
 /**
- * Two contradictory statements by the database about a key: two versions for the same value, or the
- * same version for two values.
+ * Two contradictory statements by the database about a key: two revisions for the same value, or
+ * the same revision for two values.
  */
 export interface Mismatch {
   readonly first: RevisionReport;
@@ -75,9 +78,8 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
 }
 
 /**
- * Returns all version numbers that the database reported, with those for writes before those for
- * reads. If it reported one number for a whole transaction, that number applies to the
- * transaction's last write to each key.
+ * Returns all revisions that the database reported, first for writes and then for reads. A revision
+ * that was reported for a whole transaction applies to its last write to each key.
  */
 function collectReports({ revisions, starts, writes, keys, operands }: Transactions): RevisionReport[] {
   const reports: RevisionReport[] = [];

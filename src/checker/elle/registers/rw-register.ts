@@ -1,11 +1,11 @@
 // The `Analysis` of histories of read-write registers. Its dependency graph has only the edges that
-// are certain, so a cycle proves an anomaly, but having none proves little. The verdict `true`
-// comes from `searchOrder`.
+// are certain, so a cycle proves an anomaly, but a graph without cycles does not prove the history
+// valid. The verdict `true` comes from `searchOrder`.
 //
-// A *mop* (micro-operation) is the number of one read or write, and a *version* that of a written
-// value (`transactions.ts`). A *revision* is a version number that the database itself reported.
-// A transaction *installs* a version if that is its last write to the key; its earlier writes are
-// *intermediate*. The version `none` stands for a key's initial value.
+// A *mop* (micro-operation) is one read or write, and a *version* is a value written to a key. Both
+// are represented by numbers (`transactions.ts`). A *revision* is a version number that the
+// database itself reported. A transaction *installs* a version if that is its last write to the
+// key; its earlier writes are *intermediate*. The version `none` stands for a key's initial value.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
@@ -207,7 +207,10 @@ class RegisterAnalysis implements Analysis {
     }
   }
 
-  /** Adds the wr edges. Returns the readers of each state (see `stateOf`), for the rw edges. */
+  /**
+   * Adds the wr edges. Returns the transactions that read each version or initial value, keyed by
+   * `stateOf`. The rw edges are derived from this map.
+   */
   #addReadEdges(graph: GraphBuilder): Map<number, Set<number>> {
     const { owners, writes, operands, keys } = this.transactions;
     const readers = new Map<number, Set<number>>();
@@ -289,7 +292,8 @@ class RegisterAnalysis implements Analysis {
   /** Looks for a micro-operation in each of the two transactions that together cause the edge. */
   #explainDataEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
     const { starts, writes, keys, operands } = this.transactions;
-    // The two letters of the kind say whether each of them is a write or a read.
+    // The edge's kind says which operations to look for. For example, `rw` needs a read in the
+    // first transaction and a write in the second.
     const firstIsWrite = kind === 'rw' ? 0 : 1;
     const secondIsWrite = kind === 'wr' ? 0 : 1;
 
@@ -369,8 +373,8 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * Explains that `to` installed `next` over the `version` that `from` wrote (ww) or read (rw).
-   * Null if that is not known.
+   * Explains that transaction `to` overwrote `version` with `next`, where transaction `from` wrote
+   * (ww) or read (rw) `version`. Returns null if the history does not show that.
    */
   #explainOverwrite({ from, to, kind }: CycleStep, version: number, next: number): string | null {
     const first = txnName(this.transactions, from);

@@ -1,6 +1,6 @@
-// Partial orders of the versions of one register. They tell a lost write from an overwritten one:
-// if a transaction read x = 1 and wrote x = 2, then 2 follows 1, and a final read of 1 shows that 2
-// is lost.
+// Works out which versions (written values) of a register are known to follow which others. This
+// partial order distinguishes a lost write from an overwritten one. For example, if a transaction
+// read x = 1 and wrote x = 2, then 2 follows 1, and a final read of 1 shows that 2 is lost.
 
 import { addToList, getOrCreate } from '../../../base/multimap.ts';
 import { findComponents } from '../cycles/components.ts';
@@ -46,8 +46,8 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
       continue;
     }
 
-    // For each key, the version that the first access read. It is `none` for a write, and for the
-    // initial value, which precedes all versions anyway.
+    // For each key, the version that the transaction read in its first access to the key. The entry
+    // is `none` if that access was a write, or read the initial value, which needs no edge.
     const firstRead = new Map<number, number>();
     const lastWritten = new Map<number, number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
@@ -73,7 +73,7 @@ function updateEdges({ outcomes: results, starts, writes, keys, operands }: Tran
 
 /**
  * Returns a predicate that tests whether a version follows every version in `versions`, according
- * to `edges`. All follow the initial one.
+ * to `edges`. Every version follows `initial`.
  */
 export function followsAll<Version>(
   versions: ReadonlySet<Version>,
@@ -121,7 +121,8 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
   const targets = Int32Array.from(edges, ({ to }) => packEdge(numberOf(to), edgeKinds.ww));
   const graph = buildGraph(numbers.size, sources, targets);
 
-  // An edge within a component lies on a cycle. Take the first of each component.
+  // Every edge within a strongly connected component lies on a cycle. Pick the first edge of each
+  // component.
   const components = findComponents(graph);
   const firstEdges = new Map<number | undefined, Step>();
   for (const edge of edges) {
@@ -131,7 +132,7 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
     }
   }
 
-  // Close each of them with the shortest way back.
+  // Complete each picked edge to a cycle with the shortest path back to its source.
   const stepOf = (edge: Edge): Step =>
     edges.find(({ from, to }) => numberOf(from) === edge.from && numberOf(to) === edge.to)!;
   return Array.from(firstEdges.values(), (first) => {

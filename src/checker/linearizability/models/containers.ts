@@ -67,8 +67,8 @@ function parseAction(pair: Pair, semantics: Semantics): ContainerAction | null {
     }
     return { f: 'insert', value };
   }
-  // A removal that failed because the queue was empty counts as an observation of the empty
-  // state. Like a failed cas, it does so only if failures carry information.
+  // A removal that failed because the queue was empty counts as an observation of the empty state.
+  // The option `failedCas` says whether failures can be trusted in this way, for queues too.
   if (outcome === 'fail') {
     const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
     return wasEmpty ? { f: 'empty' } : null;

@@ -40,7 +40,10 @@ function isKind(f: string, kind: keyof typeof opNames): boolean {
   return names.includes(f);
 }
 
-/** Returns the register's operation for one of the store's. A delete is a write of null. */
+/**
+ * Maps the name of a store's operation to the equivalent register operation. A delete is a write of
+ * null.
+ */
 function registerFunction(f: string): 'read' | 'write' | 'cas' {
   if (isKind(f, 'read')) {
     return 'read';

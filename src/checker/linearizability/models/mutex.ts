@@ -71,8 +71,9 @@ function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
 }
 
 /**
- * Takes the numbers that acquires return for fencing tokens, unless the history has them in
- * `version`. A number that is always 1 is a status, like that of Redis's SETNX.
+ * Treats the numbers that acquires return as fencing tokens, and copies them to `version`. Does
+ * nothing if the history already has versions, or if the number is always 1, which is a status code
+ * as in Redis's SETNX.
  */
 function withTokensAsVersions(pairs: readonly Pair[]): readonly Pair[] {
   const tokens = pairs.map(returnedNumber);

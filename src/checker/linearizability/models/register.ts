@@ -139,7 +139,7 @@ function transition(action: RegisterAction): { readonly from: string | null; rea
  * could be what explains the mismatch.
  */
 function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduction<string, RegisterAction> | null {
-  // An optional call that changes nothing can always be left out.
+  // Drop the optional calls (those that may not have taken effect) that would change nothing.
   const actions = calls.map(({ action, required }) => (!required && effect(action) === 'observe' ? null : action));
 
   // Dropping a cas may leave the value that it expected unobserved, so repeat until nothing is
@@ -158,8 +158,8 @@ function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduct
 }
 
 /**
- * Sets the action of each optional call to null if it stores a value that is not `observed`.
- * Returns whether there was one.
+ * Drops each optional call that stores a value outside `observed`, by setting its entry in
+ * `actions` to null. Returns whether any call was dropped.
  */
 function dropUnobservedWrites(
   calls: readonly Call<RegisterAction>[],

@@ -121,8 +121,8 @@ function membership({ others, known }: SetState, element: string): boolean | nul
 }
 
 /**
- * Whether a read may return these sorted elements: no duplicates, none that is absent, and all
- * known members.
+ * Whether a read may return these sorted elements. They must include all known members, and contain
+ * neither a duplicate nor an element that is known to be absent.
  */
 function matchesRead({ others, known }: SetState, elements: readonly string[]): boolean {
   let matched = 0;

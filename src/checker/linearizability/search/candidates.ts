@@ -1,3 +1,9 @@
+// Chooses the branches of the linearizability search (`search.ts`).
+//
+// A call is *open* if it has been invoked but not yet placed in the order. It is *required* if it
+// must take effect, and *optional* otherwise. An *overwrite* is a call that replaces the whole
+// state. It *hides* a write that is ordered just before it, because no read can see that write.
+
 import { IntList } from '../../int-list.ts';
 import type { SequentialModel } from '../model.ts';
 import type { SearchConfiguration } from './configuration.ts';
@@ -43,8 +49,9 @@ export class Candidates {
   readonly #open: Int32Array;
   #openCount = 0;
   /**
-   * For each action, the last round (call of `push`) that saw it in any call, and in a required
-   * call. They serve to skip interchangeable calls.
+   * For each action, the last round in which any open call had this action, and the last round in
+   * which a required call had it. A round is one invocation of `push`. Calls with the same action
+   * are interchangeable, so only the first is tried.
    */
   readonly #seenInRound: Int32Array;
   readonly #seenRequiredInRound: Int32Array;
@@ -110,7 +117,10 @@ export class Candidates {
     this.stack.view().subarray(start).reverse();
   }
 
-  /** Adds a call that leads to the state `next`, unless that is pointless or hopeless. */
+  /**
+   * Adds a call that leads to the state `next` as a candidate, unless it is an optional call
+   * without effect, leads to a dead end, or can wait because no open call observes `next`.
+   */
   #consider(call: number, next: number, canWait: boolean): void {
     const config = this.#config;
     if (next === config.state && !config.isRequired(call) && config.overwrites[call] === 0) {
@@ -173,8 +183,8 @@ export class Candidates {
   }
 
   /**
-   * One step of an insertion sort by completion. Calls that never complete are sorted by
-   * invocation.
+   * Inserts a call into `#open`, which is sorted by completion time. Calls that never complete come
+   * last, in invocation order.
    */
   #insertOpen(call: number): void {
     const { deadline } = this.#config.timeline;

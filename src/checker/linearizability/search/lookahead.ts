@@ -8,6 +8,9 @@ const noCall = -1;
  * as logs. It looks ahead to reads that must happen before anything can overwrite or shrink the
  * state. For example, if such a read returned [1, 2], then appending 2 to an empty log is a dead
  * end, because [2] can never grow into [1, 2].
+ *
+ * A call is *open* if it has been invoked but not yet placed in the order, and *required* if it
+ * must take effect.
  */
 export class Lookahead {
   readonly #config: SearchConfiguration;
@@ -64,8 +67,8 @@ export class Lookahead {
         continue;
       }
       if (this.#soleShrinkingCall !== noCall) {
-        // Whichever call is applied next, another may still shrink the state, so no read rules it
-        // out.
+        // Two open calls may shrink the state. Whichever is applied next, the other may still
+        // follow, so upcoming reads cannot rule out any state.
         this.#soleShrinkingCall = noCall;
         return;
       }

@@ -3,8 +3,9 @@ import { mixBits } from '../../../base/mix-bits.ts';
 /** Entries are stored in chunks of this many, so that growing never copies them. */
 const chunkEntries = 1 << 8;
 
-// An entry is a run of 32-bit words: these three, then the set of required calls, then the set of
-// optional calls.
+// An entry stores one configuration as 32-bit words. It begins with three words, whose offsets
+// follow. Then come two bitsets: the calls that must take effect (required), and those that may
+// (optional).
 const positionWord = 0;
 const stateWord = 1;
 /** The link to the next entry in the same bucket. */
@@ -43,7 +44,7 @@ export class Memo {
   /** Memory usage in bytes, including the extra space needed while the table is resized. */
   get bytes(): number {
     const entryWords = this.#chunks.length * chunkEntries * this.#entryWords;
-    // While the table grows, it exists beside one of twice its size.
+    // Count the table three times, because resizing allocates a second table of twice the size.
     const tableWords = 3 * this.#table.length;
     return (entryWords + tableWords) * Int32Array.BYTES_PER_ELEMENT;
   }

@@ -1,7 +1,8 @@
 // The general search for a linearization. It works for every model, and may take exponential time.
 //
-// The search walks through the completions in history order. To pass one, it must have applied the
-// completing call; before that, it may apply any other open call. For example, on a queue:
+// The search walks through the completions in history order. To pass a completion, it must have
+// applied that call to the model. Before that, it may apply any other *open* call: one that has
+// been invoked but not yet applied. For example, on a queue:
 //
 //   A   |--- enqueue 1 ---|
 //   B      |--- enqueue 2 ---|
@@ -104,15 +105,17 @@ interface Frame {
   readonly trailLength: number;
   readonly state: number;
   /**
-   * `nothingUnseen`, unless the last call was a write that nothing has read yet. It is then the
-   * time of the first completion after that write.
+   * If the last call applied was an overwrite that nothing has read yet, this is the time of the
+   * first completion after it. Otherwise it is `nothingUnseen`. `#enter` explains its use.
    */
   readonly unseenSince: number;
   /** The index in the candidate stack at which this configuration's candidates begin. */
   readonly candidatesFrom: number;
 }
 
-/** A time before which no call was invoked, so that it rules out no candidate. */
+/**
+ * The value of `unseenSince` that rules out no candidate, because no call is invoked before time 0.
+ */
 const nothingUnseen = 0;
 
 /** The estimated size of one frame of the search's backtracking stack, in bytes. */

@@ -1,4 +1,6 @@
-// A shortcut for histories in which few calls overlap. For example, on a register:
+// Decides linearizability quickly if few calls overlap. The history is split into *segments*
+// wherever no call is in progress, and all orders of each segment are tried. For example, on a
+// register:
 //
 //   |- write 1 -|         |- read 1 -|
 //       |- write 2 -|

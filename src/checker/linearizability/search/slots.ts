@@ -1,5 +1,6 @@
-// Sets of open calls. A *slot* is a small integer that identifies an open call (see `timeline.ts`),
-// and a set is a bitset: slot `s` is bit `s & 31` of word `s >> 5`.
+// Sets of open calls, which have been invoked but which the linearizability search has not yet
+// placed in its order. A *slot* is a small integer that identifies an open call (see
+// `timeline.ts`), and a set is a bitset: slot `s` is bit `s & 31` of word `s >> 5`.
 //
 // To visit a set without allocating, take each word's `lowestSlot`, and continue with
 // `withoutLowestBit` until no bit is left.

@@ -46,8 +46,8 @@ export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
     deadline[call] = position;
   }
 
-  // Before each completion, hand out slots to the calls invoked by then. After it, its call's slot
-  // is free again.
+  // Before each completion, assign slots to the calls invoked by then. Afterwards, free the slot of
+  // the call that completed.
   const opened = new Int32Array(returns.length);
   const slot = new Int32Array(calls.length);
   const previousInSlot = new Int32Array(calls.length);

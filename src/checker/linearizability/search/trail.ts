@@ -1,7 +1,8 @@
 import { IntList } from '../../int-list.ts';
 
 /**
- * The events that a search records for a call:
+ * The kinds of entries in the undo log of the linearizability search. A call is *required* if it
+ * must take effect, and *optional* if it need not.
  * - `usedRequired`: a required call took effect.
  * - `usedOptional`: an optional call took effect.
  * - `madeOptional`: a required write became optional, because an overwrite may have hidden its

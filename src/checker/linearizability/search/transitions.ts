@@ -6,10 +6,13 @@ import type { SequentialModel } from '../model.ts';
 /** A sentinel for "no state". */
 export const none = -1;
 
-/** Handles of lists of states count down from here, below all state numbers and `none`. */
+/**
+ * If an action has several possible next states, `step` returns a *handle* for the list of them.
+ * Handles count down from this value, so they differ from all state numbers and from `none`.
+ */
 const firstHandle = -2;
 
-/** Estimates of what the JavaScript heap needs. */
+/** Estimated sizes on the JavaScript heap, for enforcing the memory limit. */
 const bytesPerCharacter = 2;
 const bytesPerState = 200;
 const bytesPerStateList = 100;

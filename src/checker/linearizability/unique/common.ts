@@ -1,20 +1,21 @@
-// Helpers of the fast paths in this folder, which decide in near-linear time if values are unique.
-// A fast path may return null if it does not apply. `decide.ts` verifies every other result.
+// Helpers for the *fast paths* in this folder: algorithms that decide linearizability for one data
+// type in near-linear time, if the written values are unique. A fast path returns null if it does
+// not apply. Otherwise `decide.ts` verifies its result.
 
 import type { Call, CallRef, Problem } from '../model.ts';
 
 /**
- * Whether all optional calls are calls that never completed. This always holds for calls taken
- * directly from a history. It may not hold while a counterexample is being minimized, because
- * minimization makes completed calls optional.
+ * Whether all optional calls (those that need not take effect) are calls that never completed. This
+ * always holds for calls taken directly from a history. It may not hold while a counterexample is
+ * being minimized, because minimization makes completed calls optional.
  */
 export function areCompletedCallsRequired(calls: readonly Call[]): boolean {
   return calls.every(({ required, completed }) => required || completed === Number.POSITIVE_INFINITY);
 }
 
 /**
- * Returns the indices of `times` from the earliest to the latest, and in their own order where
- * times are equal. The times must be integers, and not negative.
+ * Returns the indices of `times`, sorted by time and then by index. The times must be non-negative
+ * integers.
  */
 export function sortByTime(times: Int32Array | Float64Array): Int32Array {
   // Time and index are packed into one number, because a typed array sorts much faster without a

@@ -159,8 +159,8 @@ function intervalsWithDuplicates(
 }
 
 /**
- * Whether a call is a removal that completed without saying what it took. Only the search can place
- * it.
+ * Whether a call is a removal that completed with an unknown result. Only the general search
+ * handles such calls.
  */
 function isUnsupported({ action, completed }: Call<ContainerAction>): boolean {
   return action.f === 'take' && completed !== Number.POSITIVE_INFINITY;
@@ -171,7 +171,8 @@ function contradiction(problem: ContainerProblem, ids: readonly number[]): Decis
 }
 
 /**
- * `inserted[i]` is the call of an insertion, and `removed[i]` that of the matching removal, or -1.
+ * Computes the intervals from a matching. `inserted[i]` is the call number of an insertion, and
+ * `removed[i]` is the call number of the matching removal, or -1.
  */
 function buildIntervals(
   calls: readonly Call<ContainerAction>[],
@@ -191,7 +192,8 @@ function buildIntervals(
 
   const insertion = new Int32Array(effective.length);
   const removal = new Int32Array(effective.length);
-  // A call invoked at the last event takes effect one moment later, and this is later still.
+  // Add 2 to get past every moment, because a call invoked at the last event takes effect one
+  // moment after that event.
   const infinity = lastEventOf(calls) + 2;
   const minInsert = new Int32Array(effective.length);
   const maxInsert = new Int32Array(effective.length);
@@ -273,7 +275,9 @@ function callsOnValues({ calls }: ContainerProblem, values: ReadonlySet<string>)
   });
 }
 
-/** The limit on the size of a cover. Each of its spans costs a pass over all spans. */
+/**
+ * The limit on the number of spans that `findCover` picks. Each pick costs a pass over all spans.
+ */
 const maxSpans = 200;
 
 /**

@@ -1,5 +1,6 @@
-// What the fast paths for logs and sets share. Both objects only grow, and are read in full. If
-// each value is added once, sorting the reads by size reveals the order of all calls.
+// The shared part of the specialized linearizability checks for logs and sets. Both objects only
+// grow, and are read in full. If each value is added once, sorting the reads by size reveals the
+// order of all calls.
 //
 // For example, the reads [a] and [a b] allow only the order: add a, read [a], add b, read [a b].
 // All that is left to check is whether this order respects real time.
@@ -33,8 +34,8 @@ export interface ValueOrder {
 }
 
 /**
- * Calls that have no legal order together with the insertions of `values`, even if the reads had
- * returned no other values.
+ * A proof that the history is not linearizable: `calls` and the insertions of `values` have no
+ * legal order. This remains true if all other values are removed from the reads' results.
  */
 export interface Conflict {
   readonly kind: 'conflict';
@@ -130,8 +131,8 @@ function toConflict({ valueNumbers }: GrowOnlyCalls, steps: readonly Step[]): Co
 }
 
 /**
- * Returns the numbers of a conflict's calls, and of the insertions of its values, where there are
- * any.
+ * Returns the numbers of a conflict's calls, and of the calls that inserted its values. A value
+ * that was never inserted adds no call.
  */
 export function callsInConflict({ valueNumbers, inserts }: GrowOnlyCalls, { calls, values }: Conflict): number[] {
   const inserted = values.flatMap((value) => valueNumbers.get(value) ?? []);

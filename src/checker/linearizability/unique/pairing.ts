@@ -6,7 +6,8 @@
 // from 4 to 5. Both copies are possible, but the second is the better guess: it had to be in the
 // queue by then, whereas the first can still enter later.
 //
-// A matching, `removedBy`, holds for each insertion's call the call of its removal, or -1.
+// The result is the array `removedBy`, which maps the call number of each insertion to the call
+// number of its removal, or to -1.
 
 import type { Call, ContainerAction } from '../model.ts';
 
@@ -211,7 +212,8 @@ class QueueMatcher {
     ]);
     events.sort((a, b) => a.time - b.time);
 
-    // The open removals that found the queue empty, and still wait for a moment at which it is.
+    // The removals in progress that reported an empty queue, and for which the replay has not yet
+    // found a moment at which the queue is empty.
     const unsatisfied = new Set<number>();
     for (const { call, time, isEnd } of events) {
       if (isEmpty.has(call) && !isEnd) {
@@ -263,7 +265,7 @@ class QueueMatcher {
    */
   #drainFront(drain: Drain): boolean {
     const before = this.#queued.open(drain.now, drain.insertedBefore);
-    // A list of this length may have been cut off.
+    // Give up if the list has the maximum length, because `open` may have truncated it.
     if (before.length === maxOpenCalls) {
       return false;
     }

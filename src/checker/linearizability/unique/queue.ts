@@ -1,5 +1,5 @@
-// The fast path for FIFO queues. It works on the intervals in which each value can enter and leave
-// the queue (`element-intervals.ts`). For example:
+// Decides linearizability for FIFO queues without a search. It works on the intervals in which each
+// value can enter and leave the queue (`element-intervals.ts`). For example:
 //
 //   |- enqueue a -|   |- enqueue b -|   |- dequeue b -|   |- dequeue a -|
 //
@@ -134,7 +134,8 @@ function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, valu
     const incoming = byInsertTime[nextInsert]!;
     const outgoing = nextRemove < removals.length ? removals[nextRemove]! : incoming;
 
-    // `incoming` goes first, unless it cannot leave in time for `outgoing`.
+    // `incoming` goes first, unless its earliest moment to leave is after the deadline of
+    // `outgoing`.
     let first = incoming;
     if (minRemove[incoming]! > maxRemove[outgoing]!) {
       if (minInsert[outgoing]! > maxInsert[incoming]!) {
@@ -161,8 +162,8 @@ function interleave(
   const { insertion, removal, minRemove, maxInsert, maxRemove, emptyRemovals, infinity } = intervals;
   const removals = sequence.filter((value) => removal[value]! >= 0);
 
-  // For each of the three lists, the moment by which its next call must happen so that none of the
-  // rest is late.
+  // For each position in each of the three lists, the earliest deadline among the calls from that
+  // position on. The call at that position must happen by then.
   const insertDeadlines = suffixMinima(sequence, (value) => maxInsert[value]!, infinity);
   const removeDeadlines = suffixMinima(removals, (value) => maxRemove[value]!, infinity);
   const emptyDeadlines = suffixMinima(emptyRemovals, (call) => calls[call]!.completed, infinity);
@@ -179,7 +180,7 @@ function interleave(
     const front = removals[dequeued];
 
     if (enqueued === dequeued && empty !== undefined && calls[empty]!.invoked < due) {
-      // The queue is empty now, so a removal can find it so.
+      // The queue is empty now, so place the next removal that reported an empty queue.
       order.push(empty);
       emptyCount++;
     } else if (dequeued < enqueued && front !== undefined && minRemove[front]! <= due) {

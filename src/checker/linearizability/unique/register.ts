@@ -140,7 +140,8 @@ class Blocks {
           writes.push(call);
         }
       } else if (id === initialBlock || writes[id] !== none) {
-        // A value that was read has two sources.
+        // The algorithm does not apply, because a value that was read was written twice, or is both
+        // written and the initial value.
         return null;
       } else {
         block[call] = id;
