@@ -1,5 +1,5 @@
 // Compares log entries by content. The rules do not use the protocol's own comparisons, so that a
-// bug in those cannot hide itself.
+// bug in the protocol cannot hide itself.
 
 import type { Configuration, Entry, SessionStamp } from '../raft/protocol/messages.ts';
 

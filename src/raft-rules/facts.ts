@@ -125,7 +125,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
-  /** Records that a node in `term` has committed an entry. No other may be committed there. */
+  /**
+   * Records that a node in `term` has committed an entry. All nodes must commit the same entry at
+   * this index.
+   */
   recordCommit(node: string, index: number, entry: E, term: number): void {
     const existing = this.#committed.get(index);
     if (existing !== undefined) {

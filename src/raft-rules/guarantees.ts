@@ -144,7 +144,10 @@ export function checkRejectedNotDelivered(node: string, isRejected: boolean): Ve
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
-/** Checks that requests whose callers have given up leak no memory. No response may ever come. */
+/**
+ * Checks that a node forgets the requests whose callers have given up. A response may never arrive,
+ * so keeping them would leak memory.
+ */
 export function checkAbandonedForgotten(
   node: string,
   abandoned: readonly number[],
@@ -156,7 +159,10 @@ export function checkAbandonedForgotten(
   return { rule: 'stuck-request', nodes: [node], sentence: `${node} keeps a request whose caller has given up` };
 }
 
-/** Checks that a failure is called definite only if that holds for every attempt. */
+/**
+ * Checks that a node reports a definite failure (the message will never be delivered) only if no
+ * attempt to send that message can still take effect.
+ */
 export function checkDefiniteFailure(node: string, hasUncertainAttempt: boolean): Verdict {
   if (!hasUncertainAttempt) {
     return null;

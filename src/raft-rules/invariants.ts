@@ -3,8 +3,8 @@
 // protocol all use them. None calls a function of the protocol, so a bug in the protocol cannot
 // mask its own detection.
 //
-// The two that also apply to any system's `status` are in checker/protocol.ts, and the rules about
-// what callers see are in guarantees.ts.
+// Two more invariants, which can also be checked from any system's `status`, are in
+// checker/protocol.ts. The rules about what callers see are in guarantees.ts.
 
 import type { RuleViolation } from '../checker/protocol.ts';
 import { formatList } from '../checker/verdict.ts';
@@ -252,8 +252,9 @@ export function checkMatchIndex(
 }
 
 /**
- * Checks that a follower acknowledges only entries that it has compared with its leader's.
- * `offered` includes committed entries, such as an earlier leader's snapshot, which all match.
+ * Checks that a follower acknowledges only entries that it knows to match its leader's log.
+ * `offered` is the highest such index: the leader has sent or compared that entry, or the entry is
+ * committed and so must match.
  */
 export function checkAckOffered(node: string, leader: string, match: number, offered: number, term: number): Verdict {
   if (match <= offered) {
@@ -386,8 +387,8 @@ export function checkDurableLog(node: string, index: number, stored: LogView, re
 
 /**
  * Checks that the log on a node's disk is the one in its memory, at a moment when all writes are
- * durable. The two are compared at the first and the last index. So a log that would not survive a
- * restart is noticed without a restart at the right time.
+ * durable. The two are compared at the first and the last index. This detects a log that would not
+ * survive a restart, even if no restart happens at that moment.
  */
 export function checkLogOnDisk(node: string, inMemory: LogView, onDisk: LogView): Verdict {
   const { start, last } = inMemory;
@@ -451,8 +452,8 @@ export function electionTimerViolation(node: string, term: number, problem: stri
 }
 
 /**
- * Checks that a leader appends a configuration only after the one before is committed.
- * `uncommitted` includes the new one.
+ * Checks that a leader appends a configuration only after the previous one is committed.
+ * `uncommitted` is the number of uncommitted configurations, including the new one.
  */
 export function checkSingleConfigChange(node: string, term: number, uncommitted: number): Verdict {
   if (uncommitted <= 1) {
@@ -463,8 +464,8 @@ export function checkSingleConfigChange(node: string, term: number, uncommitted:
 }
 
 /**
- * Checks that a node uses the latest configuration in its log (dissertation, section 4.1). Both
- * arguments are indexes of entries, or null for a configuration that is already committed.
+ * Checks that a node uses the latest configuration in its log (dissertation, section 4.1). `inUse`
+ * and `inLog` are indexes of entries, or null for a configuration that is already committed.
  */
 export function checkLatestConfiguration(node: string, inUse: number | null, inLog: number | null): Verdict {
   if (inUse === inLog) {

@@ -3,8 +3,8 @@ import { isNumber, isRecord, tryParseJson } from '../base/value-checks.ts';
 import type { TraceEvent, TraceLine } from './trace.ts';
 
 /**
- * A line that is JSON, but no event. Unlike a torn line, it shows a mistake in the program that
- * wrote it.
+ * A trace line that is a JSON object, but not a valid event. Unlike a line that a crash has cut
+ * off, it shows a mistake in the program that wrote it.
  */
 export interface InvalidLine extends TraceLine {
   readonly event: 'invalid';
@@ -34,7 +34,8 @@ function fillDefaults(event: Record<string, unknown>, node: string): void {
     case 'drop':
       event[event['event'] === 'receive' ? 'to' : 'from'] ??= node;
       event['index'] ??= null;
-      // A message without an id gets one that its sender and its receiver derive alike.
+      // If a message has no id, build one from its fields, so that the sender's and the receiver's
+      // lines get the same id.
       event['id'] = String(event['id'] ?? ['from', 'to', 'kind', 'term', 'index'].map((field) => event[field]));
       return;
     case 'recovered':
@@ -60,7 +61,8 @@ function isTraceEvent(value: unknown): value is TraceEvent {
   if (!isRecord(value) || !isNumber(value['time']) || !isNumber(value['boot'])) {
     return false;
   }
-  // Most lines are messages, for which a schema would cost half as much again as parsing them.
+  // Validate messages by hand. They make up most lines, and a schema would add about 50% to the
+  // time that parsing takes.
   const { event, from, to, kind, term, index, granted } = value;
   if (event === 'send' || event === 'receive' || event === 'drop') {
     const hasNames = [from, to, kind].every((field) => typeof field === 'string');
@@ -75,7 +77,10 @@ const memberRole = v.picklist(['voter', 'learner', 'incoming', 'outgoing', 'demo
 const members = v.array(v.object({ id: v.string(), role: memberRole }));
 const logEntry = v.object({ term: number, summary: v.string(), members: v.optional(members) });
 
-/** The fields of other events. Traces are long, and `v.variant` would try them one by one. */
+/**
+ * The schemas of all events except messages. A map lookup is faster than `v.variant`, which would
+ * try the schemas one by one.
+ */
 const eventSchemas: ReadonlyMap<unknown, v.GenericSchema> = new Map<TraceEvent['event'], v.GenericSchema>([
   ['start', v.object({})],
   [

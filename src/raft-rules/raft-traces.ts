@@ -1,5 +1,5 @@
-// Reads, checks and explains the traces of any Raft implementation. It may trace only some kinds of
-// events, so explanations draw no conclusions from what is missing.
+// Reads, checks and explains the traces of any Raft implementation. An implementation may trace
+// only some kinds of events, so explanations draw no conclusions from what is missing.
 
 import type { TraceObserver } from '../system/observer.ts';
 import type { SystemOptions } from '../system/tuning.ts';
@@ -11,9 +11,11 @@ import type { TraceEvent } from './trace.ts';
 import { TraceCollector } from './trace-summary.ts';
 
 /**
- * The clauses of an explanation that conclude something from the absence of an event, which proves
- * nothing in a partial trace. They are a tally of only the node's own vote, and everything from
- * "although", "because" or "despite" on, unless it cites a second leader or vote that was traced.
+ * Matches the clauses to remove from an explanation if the trace may be partial, because they rely
+ * on the absence of an event:
+ * - "with 1 of 5 votes", since the other votes may not have been traced;
+ * - everything from "although", "because" or "despite" on, unless the clause cites a second leader
+ *   or a second vote, which the trace does show.
  */
 const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(is also leader|already voted)).*/g;
 
@@ -25,7 +27,8 @@ const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
     emit(text === step.text ? step : { ...step, text, isViolation: text.includes(', although') });
   });
 
-  // Without `receive` lines, every message would seem to be lost.
+  // Report lost messages only if the system traces `receive` lines. Otherwise every message would
+  // seem to be lost.
   let tracesReceipts = false;
   return {
     addEvent: (timeNs, event: TraceEvent | InvalidLine) => {

@@ -14,7 +14,10 @@ export interface StartTrace extends TraceLine {
   readonly event: 'start';
   readonly members: readonly string[];
   readonly wallMs: number;
-  /** Whether a leader may serve reads under a lease. Only a trace with every message has it. */
+  /**
+   * Whether a leader may serve reads under a lease. Present only if the trace records every
+   * message.
+   */
   readonly hasLeases?: boolean;
 }
 
@@ -139,7 +142,10 @@ export interface MembersTrace extends TraceLine {
   readonly members: readonly TracedMember[];
 }
 
-/** A linearizable read has arrived at a leader, or, with an `index`, is served at that entry. */
+/**
+ * A linearizable read has arrived at a leader (`index` is null), or is served at the log entry
+ * `index`.
+ */
 interface ReadTrace extends TraceLine {
   readonly event: 'read';
   readonly id: string | number;

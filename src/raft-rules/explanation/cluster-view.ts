@@ -2,7 +2,8 @@
 // compare what a node does with what the others have stored at that moment.
 //
 // The picture is *exact* in a simulation. Real nodes have skewed clocks, and lose their last trace
-// lines when they are killed, so there the view gives them the benefit of the doubt.
+// lines when they are killed, so for them the view accepts weaker evidence that an entry was
+// stored.
 
 import type {
   AppendTrace,
@@ -94,7 +95,8 @@ export class ClusterView {
       }
       const entry = log.get(index);
       if (entry === undefined) {
-        // The view drops old entries, and those that a leader's snapshot replaces.
+        // The entry may be too old for the view, or replaced by a snapshot. It then counts as
+        // stored if the node has committed that far.
         return commit >= index;
       }
       const countsAsStored = durable >= index || !this.isExact;

@@ -4,8 +4,12 @@
 //   n2 commits entry 7 of term 3 (write "x" 5), although only n2 has entry 7 on disk
 //
 // A `violation` in this file is such a clause, or the empty string. *Cited* entries are the log
-// entries that the anomaly is about (cited-entries.ts). A step's `priority`, from 1 (essential) to
-// 6 (routine), decides whether the report has room for it.
+// entries that the anomaly is about (cited-entries.ts). The *primary* ones among them are named by
+// the anomaly or written by its operations, and are explained in more detail. A *stall* is a period
+// in which the cluster, or a node, makes no progress.
+//
+// Each sentence is emitted as a *step*. A step's `priority`, from 1 (essential) to 6 (routine),
+// decides whether the report has room for it.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
@@ -54,7 +58,10 @@ export class RaftExplainer implements TraceExplainer {
    * yet started an election.
    */
   readonly #electableSinceNs = new Map<string, number>();
-  /** Null if the anomaly is no stall, or once that is over. */
+  /**
+   * Collects what the nodes do during a stall. Null if the anomaly is not about a stall, or the
+   * replay has passed the stall's end.
+   */
   #stallActivity: StallActivity | null;
   #stallCause: StallCause | null = null;
   #nowNs = 0;
@@ -153,7 +160,10 @@ export class RaftExplainer implements TraceExplainer {
     return this.#stallCause;
   }
 
-  /** The cause must be found before later events change the view. */
+  /**
+   * Determines the cause of the stall. This must happen at its end, before later events change the
+   * view.
+   */
   #endStall(): void {
     if (this.#stallActivity !== null) {
       this.#stallCause = findStallCause(this.#stallActivity);

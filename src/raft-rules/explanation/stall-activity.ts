@@ -6,8 +6,9 @@ import type { ClusterView, NodeView } from './cluster-view.ts';
 type LogPosition = Pick<NodeView, 'last' | 'commit'>;
 
 /**
- * Collects what the nodes did in the second half of a stall. By then their reaction to the last
- * fault is over, and they only repeat what keeps them stuck.
+ * Collects what the nodes did during a *stall*, a period in which the cluster or a node made no
+ * progress. Only the second half is recorded. By then the nodes have finished reacting to the last
+ * fault, and only repeat what keeps them stuck.
  */
 export class StallActivity {
   readonly view: ClusterView;
@@ -22,7 +23,7 @@ export class StallActivity {
     this.stall = stall;
   }
 
-  /** Must be called before the view applies the event. */
+  /** Records a trace event. Must be called before the view applies that event. */
   add(timeNs: number, event: TraceEvent): void {
     const node = this.view.node(event.node);
     if (node === undefined || timeNs < (this.stall.fromNs + this.stall.untilNs) / 2) {
@@ -42,12 +43,12 @@ export class StallActivity {
     return this.view.nodes.filter(({ name }) => !this.stall.faulted.includes(name));
   }
 
-  /** The node's position at the beginning of the period. */
+  /** Returns the node's last log index and commit index at the middle of the stall. */
   before(node: NodeView): LogPosition {
     return this.#before.get(node.name) ?? node;
   }
 
-  /** The messages on one link, of one kind or of all. */
+  /** Returns the messages from one node to another, optionally only those of one kind. */
   messages(side: 'sent' | 'received', from: NodeView, to: NodeView, kind?: string): readonly MessageTrace[] {
     const all = this.#messages.get(`${side} ${from.name} ${to.name}`) ?? [];
     return kind === undefined ? all : all.filter((message) => message.kind === kind);

@@ -1,6 +1,8 @@
-// Says why a Raft cluster is stuck. Progress is a chain: a node is elected, it appends entries,
-// followers store them, it commits them, and every node applies them. The cause is the first link
-// that does not hold. These sentences only describe a stall that a checker has found.
+// Explains a *stall*: a period in which, according to a checker, a Raft cluster or one of its nodes
+// made no progress. The explanation does not affect the verdict.
+//
+// Progress takes five steps: a leader is elected, it appends entries, followers store them, the
+// leader commits them, and every node applies them. The cause is the step that does not happen.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { StallCause } from '../../system/explanation.ts';
@@ -8,7 +10,7 @@ import type { NodeView } from './cluster-view.ts';
 import type { StallActivity } from './stall-activity.ts';
 import { describeElections } from './stalled-election.ts';
 
-/** Returns null if the protocol seems to work. */
+/** Returns the cause of a stall, or null if the traces show nothing wrong. */
 export function findStallCause(activity: StallActivity): StallCause | null {
   const { winners, healthyNodes } = activity;
   if (healthyNodes.length === 0) {
@@ -22,7 +24,7 @@ export function findStallCause(activity: StallActivity): StallCause | null {
   if (leader === undefined) {
     return describeElections(activity);
   }
-  // A leader that was elected just now has had no time to do anything wrong.
+  // If the leader was elected only late in the stall, the slow election is the cause.
   if (winners.length > 0) {
     return { nodes: [leader.name], text: `it takes until term ${leader.term} to elect a leader, ${leader.name}` };
   }
@@ -57,7 +59,10 @@ function describeLag(activity: StallActivity, leader: NodeView): StallCause | nu
   return node === undefined ? null : { nodes: [node.name], text: describeReplication(activity, leader, node) };
 }
 
-/** Follows the leader's messages to a follower that does not advance, and the responses back. */
+/**
+ * Explains why a follower does not advance. Follows the leader's messages to the follower and the
+ * responses back, and describes the first point at which they fail.
+ */
 function describeReplication(activity: StallActivity, leader: NodeView, follower: NodeView): string {
   const { name, last } = follower;
   const theLeader = `the leader ${leader.name}`;
@@ -121,7 +126,10 @@ function describeMismatch(leader: NodeView, follower: NodeView, index: number): 
   return own === expected ? ' (although its log matches)' : ` (its entry ${index} has term ${own}, not ${expected})`;
 }
 
-/** Replication works, so the problem lies before or after it. */
+/**
+ * Explains a stall in which replication works: a node does not apply committed entries, or the
+ * leader appends no new ones.
+ */
 function describeService(activity: StallActivity, leader: NodeView): StallCause | null {
   const lagging = activity.healthyNodes.find(({ name }) => activity.stall.lagging.includes(name));
   if (lagging !== undefined) {

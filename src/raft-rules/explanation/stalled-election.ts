@@ -6,7 +6,10 @@ import type { StallActivity } from './stall-activity.ts';
 
 type Ballot = 'vote' | 'prevote';
 
-/** Says why no healthy node leads, by the example of the candidate that has the best log. */
+/**
+ * Explains why no healthy node became leader while the cluster was stalled. Picks the candidate
+ * with the most up-to-date log, and describes how each other node responded to it.
+ */
 export function describeElections(activity: StallActivity): StallCause {
   const { view, healthyNodes } = activity;
   const candidates = healthyNodes.filter((node) => ballotOf(activity, node) !== null);
@@ -31,7 +34,10 @@ export function describeElections(activity: StallActivity): StallCause {
   return { nodes: [candidate.name], text: `${request} and ${outcome} (${responses.join('; ')})` };
 }
 
-/** The furthest stage that a node's campaigns reach. Null if it does not campaign. */
+/**
+ * Returns `vote` if the node requested votes during the stall, `prevote` if it requested only
+ * prevotes, and null if it requested neither.
+ */
 function ballotOf(activity: StallActivity, node: NodeView): Ballot | null {
   const asksFor = (ballot: Ballot): boolean =>
     activity.view.nodes.some((peer) => activity.messages('sent', node, peer, `request-${ballot}`).length > 0);
@@ -72,7 +78,10 @@ function heardLeader(activity: StallActivity, node: NodeView): string | undefine
     ?.name;
 }
 
-/** Positive if the first log is more up to date. The view lacks the terms of a snapshot. */
+/**
+ * Returns a positive number if the log of `a` is more up to date than that of `b`. Compares only
+ * the lengths if a last term is unknown, as when the entry is in a snapshot.
+ */
 function compareLogs(a: NodeView, b: NodeView): number {
   const [termA, termB] = [a, b].map(({ log, last }) => log.get(last)?.term);
   return termA === undefined || termB === undefined || termA === termB ? a.last - b.last : termA - termB;

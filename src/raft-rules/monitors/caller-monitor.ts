@@ -34,7 +34,7 @@ import {
 } from '../guarantees.ts';
 import type { ObservedStep } from './step-monitor.ts';
 
-/** How often a node's waiting requests are looked up in its state. */
+/** The number of steps between two checks that a node has not forgotten a waiting request. */
 const stepsPerDropCheck = 16;
 
 /** State tracked for a node since it last started. */
@@ -57,9 +57,9 @@ interface Incarnation {
 }
 
 interface Application {
-  /** The position of the last message that it has saved. */
+  /** The position of the last message that the node's application has saved. */
   persistedPosition: number;
-  /** Whether it has failed since its node started. */
+  /** Whether the application has failed to apply a message since its node started. */
   hasFailed: boolean;
 }
 
@@ -98,7 +98,7 @@ export class CallerMonitor {
    * having had no effect. A negative count is a violation.
    */
   readonly #allowedDeliveries = new Map<number, number>();
-  /** The broadcasts of which an attempt has ended with an unknown outcome, by identity. */
+  /** The payloads of the broadcasts for which some attempt ended with an unknown outcome. */
   readonly #uncertainPayloads = new WeakSet<Uint8Array>();
   /** For each session message, the number of calls on any node that have not definitely failed. */
   readonly #openAttempts = new Map<number, number>();
@@ -167,7 +167,7 @@ export class CallerMonitor {
         for (const requestId of event.requestIds) {
           incarnation.waiting.delete(requestId);
         }
-        // A leader keeps a request until its entry is committed or lost.
+        // Leaders are exempt, because they keep a request until its entry is committed or lost.
         if (before.role.name !== 'leader' && after.role.name !== 'leader') {
           this.#check(checkAbandonedForgotten(node, event.requestIds, trackedRequests(after)));
         }
@@ -362,8 +362,9 @@ export class CallerMonitor {
     if (hasLeaseAt(before, arrival.nowMs) || hasLeaseAt(after, arrival.nowMs)) {
       return;
     }
-    // A node that does not wait at all will serve a stale read once it is deposed, which is the
-    // better evidence. One that waits for the wrong responses will hardly ever get caught that way.
+    // Do not yet report a leader that serves reads without waiting, unless a later term has a
+    // leader. It will serve a stale read once it is deposed, which is clearer evidence. A leader
+    // that waits for the wrong responses rarely serves a stale read, so it is checked right away.
     const hasWaited = arrival.logicalTime < this.#logicalTime;
     if (!hasWaited && this.#latestTerm <= term) {
       return;

@@ -1,7 +1,8 @@
 // Applies the rules about commitment to traces (sections 5.3 and 5.4.2 of the Raft paper).
 //
 // A commit index may be traced late, one entry at a time, or start again after a restart. So the
-// rules ask whether the node had the right to commit that far, not what made it do so just now.
+// rules only check that the node was entitled to commit up to that index. They do not link the
+// commit to a particular message.
 
 import {
   checkCommitInLog,
@@ -21,7 +22,7 @@ export class CommitRules {
   /** The last entry that each follower has acknowledged in `#matchTerm`. */
   readonly #matches = new Map<string, number>();
   #matchTerm = 0;
-  /** The node had the right to commit up to this index under an earlier configuration. */
+  /** The highest index that the node was entitled to commit before its last membership change. */
   #provenIndex = 0;
   /** The last configuration entry that the node has appended as leader. */
   #lastChange = { term: -1, index: 0 };
@@ -38,7 +39,7 @@ export class CommitRules {
       this.#matchTerm = term;
       this.#matches.clear();
     }
-    // Responses may arrive out of order, so keep the highest index. Index 0 is no entry.
+    // Responses may arrive out of order, so keep the highest index.
     this.#matches.set(from, Math.max(this.#matches.get(from) ?? 0, index ?? 0));
   }
 
@@ -91,7 +92,7 @@ export class CommitRules {
     }
   }
 
-  /** Whether the node, as leader, has a majority for this entry only with its own copy. */
+  /** Whether the node is the leader, and needs its own copy of this entry to reach a majority. */
   countsOwnCopy(index: number): boolean {
     const { role, term, log } = this.#node;
     const isOwnEntry = role === 'leader' && log.termAt(index) === term && index > this.#provenIndex;
@@ -125,7 +126,8 @@ export class CommitRules {
     if (this.#isMajority(replicas)) {
       findings.report(checkCommitTerm(name, term, index, entryTerm));
     } else if (this.#matchTerm === term || log.termAt(log.last) === term) {
-      // The node has acted as leader, so this is no late line about what it learned as follower.
+      // The node has already appended entries or received acknowledgements as leader. So this line
+      // is not a delayed record of a commit that it learned about as a follower.
       const violation = checkCommitQuorum(name, index, term, replicas, configurations, 'acknowledged');
       findings.report(index > node.cluster.history.lastCommitted ? node.withAssumedMembers(violation) : null);
     }

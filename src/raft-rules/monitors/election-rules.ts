@@ -10,21 +10,31 @@ import type { TracedNode } from './traced-node.ts';
 
 interface Vote {
   readonly request: MessageTrace;
-  /** The ends of the voter's log when the request arrived, and when the vote was sent. */
+  /**
+   * The last index and term of the voter's log at two moments: when the request arrived, and when
+   * the vote was sent.
+   */
   readonly voterLogs: readonly LogView[];
   readonly timeNs: number;
 }
 
-/** Compares the logs of voters and candidates. It waits for the end, because clocks differ. */
+/**
+ * Collects all votes, and checks that each candidate's log was at least as up to date as its
+ * voter's. The check runs after all traces have been read, because clock skew may put a vote before
+ * the candidate's own lines.
+ */
 export class Ballots {
   readonly votes: Vote[] = [];
-  /** The ends of a candidate's log while it requested votes, keyed by its name and term. */
+  /**
+   * The last index and term of a candidate's log at each of its vote requests, keyed by its name
+   * and term.
+   */
   readonly candidateLogs = new Map<string, LogView[]>();
 
   check(findings: TraceFindings): void {
     for (const { request, voterLogs, timeNs } of this.votes) {
       const { from, to, term, index, lastTerm } = request;
-      // The candidate's own trace comes first, because its request may misstate its log.
+      // Prefer the log in the candidate's own trace, because its request may misstate the log.
       const claimed = index === null || lastTerm === undefined ? [] : [logEndingAt(index, lastTerm)];
       const verdicts = (this.candidateLogs.get(`${from} ${term}`) ?? claimed).flatMap((candidateLog) =>
         voterLogs.map((voterLog) => checkElectionRestriction(to, voterLog, from, candidateLog, term)),
@@ -41,13 +51,19 @@ export class Ballots {
 export class ElectionRules {
   readonly #node: TracedNode;
   readonly #ballots: Ballots;
-  /** The first request of each candidate and term, with the end of this node's log at that time. */
+  /**
+   * The first vote request from each candidate in each term, with the last index and term of this
+   * node's log at that time.
+   */
   readonly #requests = new Map<string, { readonly request: MessageTrace; readonly log: LogView }>();
-  /** By term, the nodes whose votes have arrived. */
+  /** For each term, the nodes whose votes this node has received. */
   readonly #supporters = new Map<number, Set<string>>();
   /** The latest term and vote on which other nodes rely. They must survive a restart. */
   #promised: { readonly term: number; readonly votedFor: string | null } = { term: 0, votedFor: null };
-  /** The term of the last request for votes. A crash may undo a candidate's vote for itself. */
+  /**
+   * The term in which this node last requested votes, and so voted for itself. This is not part of
+   * `#promised`, because a crash may legitimately undo that vote.
+   */
   #candidacyTerm: number | null = null;
   readonly #ledTerms = new Set<number>();
   #uncheckedTerm: number | null = null;
@@ -59,7 +75,8 @@ export class ElectionRules {
 
   onRestart({ term, votedFor }: RecoveredTrace): void {
     const { name, leader, highestTerm, cluster } = this.#node;
-    // Some implementations replace a vote for the loser by one for the elected leader.
+    // Accept a recovered vote for the term's leader, even if the node had voted for someone else.
+    // Some implementations overwrite their vote once they learn who won.
     const isForLeader = votedFor !== null && votedFor === leader && highestTerm === term;
     const recovered = { term, votedFor: isForLeader ? this.#promised.votedFor : votedFor };
     cluster.findings.report(checkDurableVote(name, this.#promised, recovered));
@@ -78,8 +95,9 @@ export class ElectionRules {
   }
 
   /**
-   * Checks a new leader at its first action. That is later than its `role` line, after which the
-   * same step may still trace changes to the log and the members.
+   * Checks the votes and the log of a new leader when it first appends or sends entries. Its `role`
+   * line would be too early, because changes to the log and the members from the same step may be
+   * traced after that line.
    */
   checkElection(): void {
     const node = this.#node;
@@ -138,13 +156,15 @@ export class ElectionRules {
   #onVote(candidate: string, term: number): void {
     const { name, log, cluster } = this.#node;
     if (this.#candidacyTerm === term) {
-      // Without `recovered` lines, a restart may have undone the node's vote for itself.
+      // This counts only if the system traces `recovered` lines. Otherwise an unseen restart may
+      // have undone the node's vote for itself.
       cluster.findings.report(checkSingleVote(name, term, candidate, name), 'recovered');
     }
     cluster.history.recordVote(name, candidate, term);
     this.#promise(term, candidate);
 
-    // A node may repeat its vote after the winner has extended its log.
+    // Do not compare the logs if the voter already had entries of this term. It is then only
+    // repeating its vote for a candidate that has won.
     const asked = this.#requests.get(`${candidate} ${term}`);
     if (asked !== undefined && (asked.log.termAt(asked.log.last) ?? 0) < term) {
       const voterLogs = [asked.log, log.end()];

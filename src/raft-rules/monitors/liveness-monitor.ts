@@ -143,7 +143,10 @@ export class LivenessMonitor {
     }
   }
 
-  /** Checks that a snapshot continues where its receiver is, which accepts no other chunk. */
+  /**
+   * Checks that a leader continues a snapshot at the byte offset that the follower has
+   * acknowledged, because the follower accepts no other chunk.
+   */
   #checkSnapshotOffset(from: NodeId, { index, received }: MessageOf<'snapshot-ack'>, state: State): void {
     const member = latestConfiguration(state).findIndex(({ id }) => id === from);
     const mode = state.role.name === 'leader' ? state.role.progress[member]?.mode : undefined;
@@ -234,9 +237,10 @@ export class LivenessMonitor {
   }
 
   /**
-   * Checks that a leader never promotes a node to voter before it has acknowledged an entry, or
-   * while its application is restoring, full or more than one batch behind. Commits would stall
-   * (dissertation, section 4.2.1). Under steady writes, a smaller lag may never go away.
+   * Checks that a leader promotes a node to voter only after it has caught up, because commits
+   * would stall otherwise (dissertation, section 4.2.1). The node must have acknowledged an entry.
+   * Its state machine must not be restoring a snapshot, have a full backlog, or be more than one
+   * batch behind. A smaller lag is allowed, because it may never go away under steady writes.
    */
   #checkPromotion({ before, after, events }: ObservedStep, role: Leader): void {
     const isLagging = (lag: Progress['applyLag']) =>
@@ -276,7 +280,10 @@ export class LivenessMonitor {
     }
   }
 
-  /** Checks that a leader whose whole log is committed has done all that was waiting for that. */
+  /**
+   * Checks that a leader whose whole log is committed has no work left undone. It must accept new
+   * messages, leave a joint configuration, step down if it was removed, and go on with a transfer.
+   */
   #checkIdleLeader(state: State, role: Leader): void {
     if (state.durableIndex === state.log.last && hasWriteBacklog(state)) {
       const problem = 'rejects new messages, although its whole log is committed and durable';

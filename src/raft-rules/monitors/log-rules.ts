@@ -1,5 +1,8 @@
 // Follows a node's log through its trace, and applies the rules about what it acknowledges, removes
 // and recovers (sections 5.3 and 7 of the Raft paper).
+//
+// Strings after the violation in `findings.report` name kinds of trace lines. The violation counts
+// only if the system traces those kinds.
 
 import {
   checkAckDurable,
@@ -18,18 +21,28 @@ import type { TracedNode } from './traced-node.ts';
 
 /** Keeps one node's log up to date, and checks each change to it. */
 export class LogRules {
-  /** The last entry that the node has recovered or traced as `durable`. */
+  /** The index of the last entry that the node has recovered from disk or traced as `durable`. */
   durableIndex = 0;
   readonly #node: TracedNode;
-  /** The last entry that the node has called durable or acknowledged since its start. */
+  /** The highest index that the node has traced as `durable` or acknowledged since it started. */
   #storedIndex = 0;
-  /** The last entry for whose commit the node has counted its own copy since its start. */
+  /**
+   * The last index that the node, since it started, has committed as leader with a majority that
+   * needed its own copy. That copy must survive a restart.
+   */
   #countedIndex = 0;
-  /** The highest acknowledgement of the latest term that has one. It outlives a restart. */
+  /**
+   * The highest index that the node acknowledged to its most recent leader. Kept across restarts.
+   */
   #acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null = null;
-  /** By term, the highest index that its leader has sent, or has compared with this node's log. */
+  /**
+   * For each term, the highest index in the AppendEntries and snapshot messages from its leader.
+   */
   readonly #offered = new Map<number, number>();
-  /** The latest term in which the node has responded, so it is done with earlier leaders. */
+  /**
+   * The latest term in which the node has sent a response. It has then finished processing the
+   * messages of earlier leaders.
+   */
   #respondedTerm = 0;
   /** A snapshot that the node has installed since its last append. */
   #installed: SnapshotTrace | null = null;
@@ -42,7 +55,11 @@ export class LogRules {
     this.#node = node;
   }
 
-  /** Replaces the log. The node's other fields must still have their values from before. */
+  /**
+   * Checks the log that the node recovered from disk, and replaces the tracked log with it. Must be
+   * called while the node's role, term and commit index still have their values from before the
+   * restart.
+   */
   onRestart({ term, index, terms, configurations }: RecoveredTrace): void {
     const node = this.#node;
     const log = TracedLog.recovered(terms, index, node.log);
@@ -73,8 +90,9 @@ export class LogRules {
   }
 
   /**
-   * Stored entries must survive if they are committed, or if the node restarts in no later term.
-   * Otherwise a new leader may have replaced them, and the lines that show it may be lost.
+   * Checks that the entries that the node had stored survived its restart. This is required only if
+   * they were committed, or if the node restarts without a higher term. Otherwise a new leader may
+   * have replaced them, and the trace lines that show this may have been lost in the crash.
    */
   #checkRecovered(recovered: TracedLog, recoveredTerm: number): void {
     const { name, role, term, log, commitIndex, cluster } = this.#node;
@@ -91,7 +109,8 @@ export class LogRules {
     const node = this.#node;
     const installed = this.#installed;
     this.#installed = null;
-    // This shows that the node has discarded its whole log for the snapshot.
+    // If the node appends directly after an installed snapshot, it has discarded any later entries
+    // that it had.
     if (installed?.index === index - 1 && index <= node.log.last) {
       this.onTruncate(installed.index);
       node.log = new TracedLog(installed.index, installed.term);
@@ -129,7 +148,8 @@ export class LogRules {
     if (this.#acknowledged !== null && node.isIn(this.#acknowledged.term)) {
       findings.report(checkAcknowledgedRetained(name, index, this.#acknowledged));
     }
-    // A node may discard its whole log for a snapshot, even without a conflict.
+    // A truncation needs a conflict with the leader's log. The exception is discarding the whole
+    // log, which a node may do for a snapshot.
     const leader = this.#respondedTerm === term && index > log.start ? node.currentLeader() : null;
     if (leader !== null && leader.log.termAt(index + 1) === log.termAt(index + 1)) {
       findings.report(checkTruncation(name, term, log, after));
@@ -144,7 +164,10 @@ export class LogRules {
     this.#releaseAfter(index);
   }
 
-  /** The entries after `index` are being replaced, so a restart may find the old or the new. */
+  /**
+   * Stops requiring that the entries after `index` survive a restart, because they are being
+   * replaced.
+   */
   #releaseAfter(index: number): void {
     this.#storedIndex = Math.min(this.#storedIndex, index);
     this.#acknowledged &&= { ...this.#acknowledged, match: Math.min(this.#acknowledged.match, index) };
@@ -201,7 +224,8 @@ export class LogRules {
     const node = this.#node;
     const { name, log, commitIndex } = node;
     const { findings } = node.cluster;
-    // A later leader may have changed the log while this response waited to be sent.
+    // Skip the checks if the node has seen a later term, whose leader may have changed the log
+    // while this response was waiting to be sent.
     if (!node.isIn(term)) {
       return;
     }

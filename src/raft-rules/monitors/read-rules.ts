@@ -17,12 +17,19 @@ const clientKinds = ['forward', 'forward-responses', 'forward-read', 'read-index
 
 /** Checks the reads that one node serves as leader, for its own clients or for its followers. */
 export class ReadRules {
-  /** Whether forwarded reads may be served under a lease. They may, unless `start` denies it. */
+  /**
+   * Whether the leader may serve forwarded reads under a lease. This is assumed unless the trace's
+   * `start` line says otherwise.
+   */
   hasLeases = true;
   readonly #node: TracedNode;
   readonly #reads = new Map<string, PendingRead>();
   #sentCount = 0;
-  /** By follower, the number of the last message to it, and of the last before its response. */
+  /**
+   * Sent messages are numbered. For each follower, `#asked` holds the number of the last message
+   * sent to it, and `#answered` holds what that number was when the follower last responded. A
+   * response can confirm a read only if the follower was sent a message after the read arrived.
+   */
   readonly #asked = new Map<string, number>();
   readonly #answered = new Map<string, number>();
 

@@ -1,6 +1,8 @@
-// An *incarnation* is the life of a node from one start to the next. Its writes to disk are
-// numbered, and become durable in that order. By accepting AppendEntries, it grants the leader a
-// *lease*: a promise not to vote for another node for some time.
+// Checks each step of a node of the Raft library against the rules that involve no other node.
+//
+// An *incarnation* is the life of a node from one start to the next. A node's writes to disk are
+// numbered, and become durable in that order. By accepting AppendEntries, a node grants the leader
+// a *lease*: a promise not to vote for another node for some time.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
@@ -51,8 +53,9 @@ export class StepMonitor {
   #isFirstStep = true;
   #isDiskCheckDue = true;
   /**
-   * How many more snapshots trigger a comparison of the log on disk with the one in memory. They
-   * may delete the files of a truncated log.
+   * How many more snapshots trigger a comparison of the log on disk with the log in memory. It is
+   * set after a truncation, because the next snapshots may delete the log files that the truncation
+   * touched.
    */
   #snapshotsToCheck = 0;
   /** The sender of the first chunk of the snapshot that the node receives. */
@@ -127,7 +130,7 @@ export class StepMonitor {
     }
     const wasLeader = before.role.name === 'leader' && before.term === after.term;
     if (wasLeader && latestConfigurationIndex(after) > latestConfigurationIndex(before)) {
-      // Only the first configuration is committed.
+      // The list holds the last committed configuration, followed by the uncommitted ones.
       const uncommittedCount = after.configurations.length - 1;
       this.#check(checkSingleConfigChange(this.#node, after.term, uncommittedCount));
     }
@@ -297,8 +300,9 @@ const termBoundKinds: ReadonlySet<Message['kind']> = new Set([
 ]);
 
 /**
- * Whether the receiver must adopt the message's term. It need not if that term has not begun, or if
- * it may ignore the candidate.
+ * Whether the receiver must adopt the message's term if it is higher. Prevote requests and granted
+ * prevotes are exempt, because they name a term that has not begun. So are vote requests outside a
+ * leadership transfer, because a node that has a leader may ignore them.
  */
 function mustAdoptTerm(message: Message): boolean {
   if (message.kind === 'prevote') {

@@ -1,5 +1,6 @@
-// Applies the rule `current-term` to traces (section 5.1 of the Raft paper). A node may drop any
-// message that it has received, as the network could have. So only its reactions are evidence.
+// Checks in traces that nodes adopt later terms and ignore messages of earlier terms (the rule
+// `current-term`, section 5.1 of the Raft paper). A node may drop any message that it has received,
+// just as the network could have. So only what a node does in response counts as evidence.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { checkMessageIgnored, staleTermViolation } from '../invariants.ts';
@@ -7,8 +8,9 @@ import type { MessageTrace, RoleTrace } from '../trace.ts';
 import type { TracedNode } from './traced-node.ts';
 
 /**
- * A leader ignores a later term if it goes on sending to a follower for this long, and after this
- * many rejections. Less than that may be a thread that has not noticed the new term yet.
+ * A leader is reported for ignoring a later term if it keeps sending entries to a follower after
+ * this many rejections with that term, and for this long. A shorter delay may come from a
+ * replication thread that has not noticed the new term yet.
  */
 const ignoredAfter = { rejections: 5, ns: 500e6 };
 
@@ -30,10 +32,16 @@ interface Rejections {
 export class TermRules {
   readonly #node: TracedNode;
   readonly #peers = new Map<string, Peer>();
-  /** By follower, its rejections with a later term since the node's last `role` line. */
+  /**
+   * For each follower, the rejections with a later term that it has sent since this node's last
+   * `role` line. `count` is how many of them this node answered with another AppendEntries.
+   */
   readonly #rejections = new Map<string, Rejections>();
   #staleMessage: MessageTrace | null = null;
-  /** Whether heartbeats have no log check. A leader need not read the responses to those. */
+  /**
+   * Whether the node sends heartbeats without a previous log index. Such a leader need not read the
+   * responses to its heartbeats, so it is not reported for ignoring rejections.
+   */
   #hasBareHeartbeats = false;
 
   constructor(node: TracedNode) {
@@ -81,12 +89,13 @@ export class TermRules {
     } else if (kind === 'vote' && granted === true && peer?.voteRequest !== undefined) {
       this.#checkConsent(message, peer.voteRequest, peer);
     } else if (kind === 'append-accepted' && peer?.logRequest?.kind === 'append-entries') {
-      // A snapshot has only committed entries, so a node may accept one from a former leader.
+      // Snapshots are not checked. They hold only committed entries, so a node may accept one from
+      // a former leader.
       this.#checkConsent(message, peer.logRequest, peer);
     }
   }
 
-  /** A node may consent only to a request of its own term. */
+  /** Checks that a node grants a vote or accepts entries only for a request of its own term. */
   #checkConsent(response: MessageTrace, request: MessageTrace, peer: Peer): void {
     if (peer.terms.has(response.term)) {
       return;
@@ -95,7 +104,8 @@ export class TermRules {
     if (request.term > response.term) {
       cluster.findings.report(staleTermViolation(name, response.term, request.from, request));
     } else if (response.kind === 'vote' || (response.index ?? 0) > 0) {
-      // Accepting no entry is no consent. That is how etcd tells a former leader of the new term.
+      // An `append-accepted` with index 0 is exempt, because it accepts nothing. etcd sends one to
+      // tell a former leader about the new term.
       const violation = checkMessageIgnored(name, Math.max(term, response.term), request.from, request, true);
       cluster.findings.report(violation, 'recovered');
     }

@@ -1,12 +1,16 @@
-// A system may trace only some kinds of events, and which ones is known only after the last line.
-// So a violation is held back until then, and counts only if the traces have all kinds of events
-// that it relies on. A missing acknowledgement proves nothing if no acknowledgement is ever traced.
+// Decides which of the violations found in traces are proven. A system may trace only some kinds of
+// events, and a missing acknowledgement, for example, proves nothing if acknowledgements are never
+// traced. So each violation is held back until all traces have been read, and counts only if they
+// contain every kind of event that it relies on.
 
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { Verdict } from '../invariants.ts';
 import type { MessageTrace, TraceEvent } from '../trace.ts';
 
-/** An event, a direction with a kind of message, or a field that only some systems trace. */
+/**
+ * Something that a system may or may not trace: a kind of event (`commit`), a kind of message with
+ * its direction (`send vote`), or an optional detail (`position`).
+ */
 type Evidence =
   | TraceEvent['event']
   | `${MessageTrace['event']} ${string}`
@@ -40,14 +44,20 @@ const requiredEvents = new Map<ProtocolRule, readonly Evidence[]>([
   ['same-delivery', ['recovered', 'position']],
 ]);
 
-/** Many runs have none of these. The verdict then does not mention their rules. */
+/**
+ * Features that many runs never use. If one is absent from the traces, the rules that need it are
+ * not listed as unchecked.
+ */
 const optionalFeatures: readonly Evidence[] = ['snapshot', 'configuration entry', 'read', 'position'];
 
 /** Collects violations, and the kinds of events that any node has traced. */
 export class TraceFindings {
   /** The time of the line that is being checked. */
   timeNs = 0;
-  /** By node, the time from which its log cannot be followed without `snapshot` lines. */
+  /**
+   * For each node, the earliest time at which it may have installed a snapshot. From then on, its
+   * log is known only if the system traces `snapshot` lines.
+   */
   readonly #snapshotTimesNs = new Map<string, number>();
   readonly #seen = new Set<Evidence>();
   readonly #held = new Map<string, { readonly violation: RuleViolation; readonly needs: readonly Evidence[] }>();
@@ -57,7 +67,8 @@ export class TraceFindings {
   }
 
   noteMessage({ event, kind, granted, index, to }: MessageTrace): void {
-    // A message without its decisive field can be drawn, but decides nothing.
+    // A message counts as evidence only if it has the field that the rules need: `granted` for a
+    // vote, and `index` for any other kind except a vote request.
     const isComplete = kind === 'vote' ? typeof granted === 'boolean' : index !== null || kind === 'request-vote';
     if (isComplete) {
       this.note(`${event} ${kind}`);
@@ -72,7 +83,10 @@ export class TraceFindings {
     this.#snapshotTimesNs.set(node, Math.min(sinceNs, this.#snapshotTimesNs.get(node) ?? sinceNs));
   }
 
-  /** `needs` are the events that this violation relies on, besides those of its rule. */
+  /**
+   * Holds back a violation until `violations` is called. `needs` lists the kinds of events that it
+   * relies on, in addition to the `requiredEvents` of its rule.
+   */
   report(violation: Verdict, ...needs: readonly Evidence[]): void {
     if (violation === null) {
       return;
@@ -93,7 +107,10 @@ export class TraceFindings {
       .filter(({ rule }, index, all) => all.findIndex((other) => other.rule === rule) === index);
   }
 
-  /** A single node sends no messages, so the rules about them do not apply to it. */
+  /**
+   * Returns, for each applicable rule, the kinds of events that it needs but no trace has. Rules
+   * about messages do not apply to a single node, which sends none.
+   */
   missingEvents(isSingleNode: boolean): ReadonlyMap<ProtocolRule, readonly string[]> {
     const isInapplicable = (need: Evidence) =>
       !this.#seen.has(need) && (optionalFeatures.includes(need) || (isSingleNode && /^(send|receive)/.test(need)));

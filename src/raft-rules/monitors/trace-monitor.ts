@@ -65,7 +65,8 @@ export class TraceMonitor implements TraceChecker {
 
     this.#findings.timeNs = timeNs;
     if (event.event !== 'read') {
-      // A read counts only once it has been checked.
+      // Note that the system traces this kind of event. Reads are noted by `ReadRules` instead,
+      // once it has been able to check one.
       this.#findings.note(event.event);
     }
     const monitor = this.#monitorOf(event.node);
@@ -107,7 +108,10 @@ export class TraceMonitor implements TraceChecker {
     return getOrCreate(this.#monitors, name, () => new NodeMonitor(new TracedNode(name, this.#cluster), this.#ballots));
   }
 
-  /** Whether a fault, and not the node, may be to blame for what it lacks at its start. */
+  /**
+   * Whether a fault may have wiped or damaged the node's data, so that the node is not to blame for
+   * what it lacks after this restart.
+   */
   #mayHaveLostData({ node, term, index }: RecoveredTrace): boolean {
     const { mayWipeNodes, damagedNodes } = this.#context;
     return damagedNodes.has(node) || (mayWipeNodes && term === 0 && index === 0);
@@ -125,7 +129,9 @@ class NodeMonitor {
   readonly node: TracedNode;
   /** Whether the node's state is unknown until its next `recovered` line. */
   isSuspended = false;
-  /** The boot of the last `recovered` line. Without one, the log is unknown. */
+  /**
+   * The boot number of the last `recovered` line. Null before the first, while the log is unknown.
+   */
   #boot: number | null = null;
   readonly #ballots: Ballots;
   #elections: ElectionRules;
@@ -169,7 +175,10 @@ class NodeMonitor {
     return this.#boot === null || this.#addLogEvent(event);
   }
 
-  /** Leaders and votes are facts even if the rest of the node's state is unknown. */
+  /**
+   * Handles a line while the node's state is unknown. Elections and votes are still recorded,
+   * because they can be checked without that state.
+   */
   #addWithoutState(event: TraceEvent): boolean {
     if (event.event === 'receive' && event.boot !== this.#boot) {
       this.#earlyMessages.push(event);
@@ -317,7 +326,10 @@ function namesIn(event: TraceEvent): readonly string[] {
   return event.event === 'send' || event.event === 'receive' ? [event.from, event.to] : [];
 }
 
-/** A wrong leader results from wrong votes in its term, even if the clocks put those later. */
+/**
+ * If the first violation is a wrongly elected leader, moves the voting violations of that term
+ * before it. They are its cause, even if clock skew gives them later timestamps.
+ */
 function withCauseFirst(violations: readonly RuleViolation[]): RuleViolation[] {
   const [first] = violations;
   const isWrongLeader = first?.rule === 'election-safety' || first?.rule === 'leader-completeness';

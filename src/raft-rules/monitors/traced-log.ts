@@ -27,7 +27,8 @@ export class TracedLog implements LogView {
    * entries' terms, so their content is taken from `before`, the node's log before the restart.
    */
   static recovered(terms: RecoveredTrace['terms'], last: number, before: TracedLog | null): TracedLog {
-    // For example, [[4, 1], [7, 2]] starts after entry 4, and has term 1 up to 6 and term 2 from 7.
+    // For example, `terms` = [[4, 1], [7, 2]] means that the log starts after entry 4, entries up
+    // to 6 have term 1, and entries from 7 on have term 2.
     const [start, startTerm] = terms[0] ?? [0, 0];
     const changes = terms.slice(1).map(([index, term]) => ({ index, term }));
     const log = new TracedLog(start, startTerm);
@@ -54,7 +55,9 @@ export class TracedLog implements LogView {
     return index === this.start ? this.#startTerm : (this.#entries.get(index)?.term ?? null);
   }
 
-  /** Returns a copy of the log's end. */
+  /**
+   * Returns a view that has only the current last index and term, and does not change with the log.
+   */
   end(): LogView {
     return logEndingAt(this.last, this.termAt(this.last) ?? 0);
   }
@@ -64,7 +67,10 @@ export class TracedLog implements LogView {
     return { start: Math.min(this.start, last), last, termAt: (index) => (index > last ? null : this.termAt(index)) };
   }
 
-  /** Returns a copy of a new leader's terms, followed by all entries that it may add in `term`. */
+  /**
+   * Returns the log that a new leader of `term` can have at any time during that term: a copy of
+   * the current entries' terms, followed by an unlimited number of entries of `term`.
+   */
   continuedIn(term: number): LogView {
     const changes: { readonly index: number; readonly term: number | null }[] = [];
     for (let index = this.start; index <= this.last; index++) {

@@ -4,15 +4,17 @@ import type { RoleTrace, TracedEntry, TracedMember } from '../trace.ts';
 import type { TraceFindings } from './trace-findings.ts';
 import { TracedLog } from './traced-log.ts';
 
-/** The rules of all nodes share these facts. Once true, each of them stays true. */
+/**
+ * The cluster-wide facts that the checks of all nodes' traces share. Once true, a fact stays true.
+ */
 export interface TracedCluster {
   readonly findings: TraceFindings;
   readonly history: ProtocolHistory<TracedEntry>;
-  /** These are the members of a node that traces none: all nodes of the run, as voters. */
+  /** The members to assume if a trace does not list any: all nodes of the run, as voters. */
   readonly defaultMembers: readonly TracedMember[];
   /** The terms in each leader's log, keyed by its name and term. */
   readonly leaderLogs: Map<string, LogView>;
-  /** By term, the highest index that any node has committed in it. */
+  /** For each term, the highest index that any node committed during that term. */
   readonly commitIndexes: Map<number, number>;
 }
 
@@ -22,15 +24,18 @@ export class TracedNode {
   readonly cluster: TracedCluster;
   role: RoleTrace['role'] = 'follower';
   term = 0;
-  /** The highest term in the node's roles, and in the messages from its leaders. */
+  /** The highest term that the node has been in, or has seen in a message from a leader. */
   highestTerm = 0;
-  /** The sender of the entries of `highestTerm`, if any have arrived. */
+  /** The leader of `highestTerm`, or null if the node has received nothing from it. */
   leader: string | null = null;
   log = new TracedLog(0, 0);
   commitIndex = 0;
   /** The members in use. The list is empty while a new node waits to join. */
   members: readonly TracedMember[];
-  /** The members of a configuration entry that the next `members` line is about to confirm. */
+  /**
+   * The members in the last configuration entry appended. They differ from `members` until the
+   * trace's next `members` line.
+   */
   newMembers: readonly TracedMember[];
 
   constructor(name: string, cluster: TracedCluster) {
@@ -40,12 +45,15 @@ export class TracedNode {
     this.newMembers = cluster.defaultMembers;
   }
 
-  /** A majority in any of these configurations is enough. */
+  /** The configurations that the node may be using. A majority in any one of them is enough. */
   get configurations(): readonly (readonly TracedMember[])[] {
     return this.members === this.newMembers ? [this.members] : [this.members, this.newMembers];
   }
 
-  /** Whether the node is surely in `term`. It may have acted on any message that has arrived. */
+  /**
+   * Whether the node is certainly in `term`. It is not certain once a message from a later leader
+   * has arrived, because the node may have acted on it before tracing its new term.
+   */
   isIn(term: number): boolean {
     return this.term === term && this.highestTerm === term;
   }
@@ -56,7 +64,10 @@ export class TracedNode {
     return this.leader !== null && log !== undefined && this.isIn(this.term) ? { name: this.leader, log } : null;
   }
 
-  /** Adds to a violation about a majority that its members are assumed, if they are. */
+  /**
+   * If the trace lists no members, appends a note to the violation that all nodes were assumed to
+   * be voters.
+   */
   withAssumedMembers(violation: Verdict): Verdict {
     if (violation === null || this.members !== this.cluster.defaultMembers) {
       return violation;
