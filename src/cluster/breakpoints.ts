@@ -11,7 +11,7 @@ export interface Breakpoint {
    * `rename` or `remove` and a path, or `log` and a line of output. For example, `sync *.wal`.
    */
   readonly event: string;
-  /** The number of the matching event, counted from 1, which is the default. */
+  /** Which occurrence of the event triggers the breakpoint. The default is 1, the first. */
   readonly nth?: number | undefined;
 }
 
@@ -19,20 +19,23 @@ export interface Breakpoints {
   /** Begins to record a node's events. */
   record(node: string): Promise<Watch>;
   /**
-   * Sets a breakpoint, and calls `onReached` once if the node gets there. A simulation calls it at
-   * that instant. In a container, the next `take` calls it, and the node's file operations and
-   * output wait from the breakpoint until `end`.
+   * Sets a breakpoint, and calls `onReached` once if the node reaches it. In a simulation, the call
+   * comes at that instant. In a container, it comes during the next `Watch.take`, and the node's
+   * file operations and output block from the breakpoint until `Watch.end`.
    */
   set(node: string, breakpoint: Breakpoint, onReached: () => void): Promise<Watch>;
   /**
-   * Makes the thread that gets to an event wait before it until `end`, while the others run. This
-   * is null in a simulation, whose nodes have no threads.
+   * Blocks only the thread that is about to cause the event, until `Watch.end`. The node's other
+   * threads keep running. This is null in a simulation, whose nodes have no threads.
    */
   readonly holdThread: ((node: string, point: Omit<Breakpoint, 'when'>) => Promise<Watch>) | null;
 }
 
 export interface Watch {
-  /** Returns the events since the last call. A breakpoint has only the event that reached it. */
+  /**
+   * Returns the events since the last call. For a breakpoint, that is only the event that triggered
+   * it.
+   */
   take(): Promise<readonly string[]>;
   end(): Promise<void>;
 }

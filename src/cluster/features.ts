@@ -1,5 +1,6 @@
-// Faults need features that a machine or an image may lack. A cluster of containers tries the
-// features of its run's faults while it starts, and rejects with one of these error codes.
+// The features that some faults need, and that a machine or an image may lack. While a cluster of
+// containers starts, it tests the features that the run needs. Each feature is listed with the
+// error codes which mean that it is missing.
 
 import type { ChaosError } from '../base/errors.ts';
 
@@ -21,10 +22,14 @@ export interface MissingFeature {
   readonly reason: string;
 }
 
-/** Returns null if a cluster failed to start for another reason than a missing feature. */
+/**
+ * Returns the missing feature that kept a cluster from starting, or null if the error has another
+ * cause.
+ */
 export function missingFeatureOf({ code, message }: ChaosError): MissingFeature | null {
   const feature = features.find((candidate) => errorCodes[candidate].includes(code));
-  // It does not matter which agent noticed it. After their first line, tools quote their input.
+  // Drop the agent's name, which does not matter. Keep only the first line, because tools such as
+  // nft go on to quote their input.
   const reason = message.replace(/^the agent of \S+: /, '').replace(/\n.*/s, '');
   return feature === undefined ? null : { feature, reason };
 }

@@ -5,14 +5,23 @@ import type { ShutdownValue } from '../history/event-values.ts';
 import type { NodeStatus } from '../system/node-status.ts';
 import type { TriggerStep } from '../system/observer.ts';
 
-/** What only a simulation knows about its nodes. No call sends a request or takes virtual time. */
+/**
+ * Gives direct access to the state of the nodes, which is possible only in a simulation. No call
+ * sends a request or takes virtual time.
+ *
+ * Some members need a *monitor*: a part of the system's observer that sees the nodes' protocol
+ * state and checks it against the protocol's rules.
+ */
 export interface Inspector {
   /**
    * Returns the current leader. The property is null unless a monitor sees the nodes' state;
    * `findLeader` then queries the nodes.
    */
   readonly leader: (() => string | null) | null;
-  /** Likewise for the status of a node, which is null unless the node is running. */
+  /**
+   * Returns a node's status, or null if the node is not running. The property is null unless a
+   * monitor provides statuses.
+   */
   readonly status: ((node: string) => NodeStatus | null) | null;
 
   /**
@@ -31,7 +40,7 @@ export interface Inspector {
   /** Returns everything that a node has printed. */
   output(node: string): string;
   trace(node: string): string;
-  /** Makes the programs add to their traces what they still wait for. */
+  /** Makes each program record in its trace what it is still waiting for. */
   endTraces(): void;
   /** Returns the 5xx responses of each node, with their times since `originNs`. */
   serverErrors(originNs: number): ServerErrors;

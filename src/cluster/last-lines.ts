@@ -18,7 +18,8 @@ export function lastLines(output: string): string {
     .split(/\r?\n/)
     .filter((line) => line.trim() !== '' && !noiseLines.some((noise) => noise.test(line)));
 
-  // Show the last error in full if it is near the end. Output without one is shown whole if short.
+  // Show the last error in full if it is near the end. Short output without an error is also shown
+  // in full.
   const linesSinceError = lines.length - lines.findLastIndex((line) => errorLine.test(line));
   const shownCount = linesSinceError <= maxLinesSinceError ? Math.max(minLines, linesSinceError) : minLines;
   const shown = lines.slice(-shownCount);
@@ -53,8 +54,8 @@ function crashCause(allLines: readonly string[]): string | null {
   const chainStart =
     starts.findLast((index) => !nestedError.test(lineAt(index)) && !pythonLink.test(lineAt(index - 1))) ?? lastStart;
 
-  // A panic in Rust ends only its thread. Others panic later, when they miss that thread, so the
-  // first panic is the cause.
+  // A panic in Rust ends only its thread. Other threads panic later, when they find that thread
+  // gone, so the first panic is the cause.
   const rootStart = rustPanic.test(lineAt(lastStart)) ? lines.findIndex((line) => rustPanic.test(line)) : lastStart;
 
   // The very last line is always kept, because the program may have handled the error and exited
@@ -71,14 +72,17 @@ function crashCause(allLines: readonly string[]): string | null {
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ') || null;
 }
 
-/** A server that gives up logs its errors first, and then up to this many steps of its shutdown. */
+/**
+ * How many of the last lines are searched for logged errors. A server that gives up logs its errors
+ * first, and may then log many lines while it shuts down.
+ */
 const maxShutdownLines = 80;
 const errorLevel = /\b(ERROR|FATAL|PANIC|CRITICAL)\b|\[(error|crit|emerg)\]|level"?[=:]"?(error|fatal|panic)/;
 const routineLevel = /\b(INFO|DEBUG|LOG)\b|\[(Note|System|info|notice)\]|level"?[=:]"?(info|debug)/;
 
 /**
  * Returns the last lines that were logged as errors, as one line and without their timestamps.
- * Returns null if the last line says it all.
+ * Returns null if no error was logged shortly before the last line.
  */
 function loggedErrors(lines: readonly string[]): string | null {
   const last = lines.at(-1) ?? '';
@@ -88,7 +92,8 @@ function loggedErrors(lines: readonly string[]): string | null {
   if (earlier.length === 0) {
     return null;
   }
-  // The program may have handled those errors, and exited for the reason in its last line.
+  // Also quote the last line, unless it is routine: the program may have handled the earlier
+  // errors, and exited for the reason given there.
   const quoted = routineLevel.test(last) ? earlier : [...earlier, last];
   const messages = quoted.map((line) => truncateText(line.replace(/^\d{4}[-/][\d\s/:.,TZ+-]+\s/, ''), maxLineLength));
   return [...new Set(messages)].slice(-maxMessageLines).join('; ');

@@ -1,5 +1,6 @@
-// The port for work on a node's machine: wiping it, or changing its files. Other faults go on
-// meanwhile, and their healing restarts nodes. So a node is held down while it is worked on.
+// The port for wiping a node's disk or changing its files. The node must stay down meanwhile, but
+// other faults continue, and healing them restarts nodes. So the node is *held down*: all requests
+// to start it are ignored.
 
 /** A regular file in a node's `/data`. */
 export interface DataFile {
@@ -10,11 +11,17 @@ export interface DataFile {
 }
 
 export interface Maintenance {
-  /** The nodes that nothing starts, not even `restart`. Adding a node does not stop it. */
+  /** The nodes that are held down. Adding a running node to this set does not stop it. */
   readonly heldDown: Set<string>;
-  /** The nodes that may exit. That is no crash, and they stay down until `restart`. */
+  /**
+   * The nodes that are allowed to exit. Such an exit is not reported as a crash, and the node stays
+   * down until `Cluster.restart` is called.
+   */
   readonly mayExit: Set<string>;
-  /** Gives a node that is held down a fresh disk. From then on, it starts with `joins`. */
+  /**
+   * Replaces the disk of a held-down node with an empty one. From then on, the node's descriptor
+   * has `joins` set, which tells it to join the existing cluster.
+   */
   wipe(node: string): Promise<void>;
   /** Reads the files whose absolute paths match, in the order of their paths. */
   readFiles(node: string, pattern: RegExp): Promise<readonly DataFile[]>;

@@ -56,7 +56,10 @@ export async function changeMembership(
   return lastOutcome;
 }
 
-/** Asks one node, once, for these members at their current addresses. */
+/**
+ * Sends one request to `viaNode` to change the membership to these members, at their current
+ * addresses. It does not retry.
+ */
 export function requestMembership(
   cluster: Cluster,
   viaNode: string,
@@ -68,7 +71,10 @@ export function requestMembership(
 
 const declinedCode = 'admin-request-declined';
 
-/** Whether the system's module has called the refusal of a request normal. */
+/**
+ * Whether the request failed with the code `declined`, by which the system's module marks a refusal
+ * as normal behaviour.
+ */
 export function wasDeclined(outcome: Outcome<unknown>): boolean {
   return !outcome.ok && outcome.error.code === declinedCode;
 }
@@ -103,8 +109,8 @@ export function plannedNodes({ plan }: Cluster, names: readonly string[]): reado
 }
 
 /**
- * Returns the members that report exactly this membership as committed. Once these include a
- * majority of its voters, the change is complete: removed voters take no part in the next one.
+ * Returns the members that report exactly this membership as committed. Once a majority of the new
+ * voters report it, the change is complete: removed voters take no part in the next change.
  *
  * A node's status may have no member list at all. Such a node is included only if `acceptUnknown`
  * is true.

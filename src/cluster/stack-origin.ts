@@ -1,5 +1,6 @@
-// Finds the origin of a crash in a stack trace of Node.js whose locations need no translation: that
-// of a node in a container, or of a node that is written for the simulator.
+// Finds the origin of a crash in a Node.js stack trace: the innermost frame in the code under test.
+// No source maps are applied here. The traces come from nodes in containers, and from nodes that
+// are written directly for the simulator.
 
 import { relative } from 'node:path';
 import { packageFolder } from '../base/real/package-folder.ts';
@@ -7,7 +8,10 @@ import { functionAt, parseStack } from '../base/subprocess/call-stack.ts';
 import type { CrashOrigin } from '../checker/health/crashes.ts';
 import { lastOutputLine } from '../checker/verdict.ts';
 
-/** Returns the innermost frame of the system's own code, in the error that began a chain. */
+/**
+ * Returns the origin of an error. If it has a chain of causes, the root cause's stack is searched
+ * first.
+ */
 export function originOfError(error: Error): CrashOrigin {
   const chain = new Set([error]);
   for (const { cause } of chain) {
@@ -25,7 +29,10 @@ export function originOfError(error: Error): CrashOrigin {
   );
 }
 
-/** Returns the origin of the last stack trace of each error in a node's output. */
+/**
+ * Returns an origin for each distinct error message in a node's output. If a message repeats, its
+ * last stack trace counts.
+ */
 export function originsInOutput(lines: Iterable<string>): CrashOrigin[] {
   const origins = new Map<string, CrashOrigin>();
   let message = '';
@@ -44,7 +51,10 @@ export function originsInOutput(lines: Iterable<string>): CrashOrigin[] {
   return [...origins.values()];
 }
 
-/** The output of a crash in the history has only the beginning of a long line. */
+/**
+ * Messages are cut to this length so that they match the crash in the history, which keeps only the
+ * beginning of a long line.
+ */
 const maxErrorLength = 100;
 
 function originInStack(stack: string): CrashOrigin | undefined {
@@ -57,12 +67,16 @@ function originInStack(stack: string): CrashOrigin | undefined {
   return { source: path.replace(/:\d+$/, ''), function: functionAt(stack, location) };
 }
 
-/** Of this package, only the Raft library and the programs that use it are under test. */
+/**
+ * Whether a location is in the code under test. Within raft-chaos itself, that is only the Raft
+ * library and the programs that use it.
+ */
 function isSystemCode(location: string): boolean {
   const inPackage = location.startsWith(packageFolder) ? location.slice(packageFolder.length) : null;
   if (inPackage !== null && /^(dist|src)\//.test(inPackage)) {
     return /^\w+\/(raft|node|examples)\//.test(inPackage);
   }
-  // In a container, the library's assertions are not below `packageFolder`.
+  // Exclude Node.js, installed packages, and the Raft library's assertion helper, which in a
+  // container is outside `packageFolder`.
   return !/^node:|\/node_modules\/|\/dist\/base\/assert\.js:/.test(location);
 }

@@ -71,9 +71,10 @@ function cacheStatus(cluster: Cluster, node: string, response: Promise<NodeStatu
 }
 
 /**
- * Returns a node's cached status if its latency exceeded `timeoutMs`, and null otherwise. A driver
- * that reconnects for each request may always time out, and faults would then miss the leader. A
- * normally fast node that stops responding is treated as failed rather than slow.
+ * Returns a node's cached status if its latency exceeded `timeoutMs`, and null otherwise. Without
+ * the cache, a client library that reconnects for each request might always time out, and faults
+ * aimed at the leader would never find it. A normally fast node that stops responding is treated as
+ * failed rather than slow.
  */
 function cachedSlowStatus(cluster: Cluster, node: string, timeoutMs: number): ReportedStatus | null {
   const cached = statusCache.get(cluster)?.get(node);

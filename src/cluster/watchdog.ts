@@ -40,7 +40,8 @@ await removeLeftovers();
 process.exit(0);
 
 /**
- * Returns a function that resolves to what it has removed, or to null if it must be called again.
+ * Returns a function that makes one attempt to remove the cluster. That function resolves to the
+ * removed resources, or to null if it must be called again.
  */
 async function prepareRemoval({
   clusterId,
@@ -49,8 +50,8 @@ async function prepareRemoval({
   if (platform.kind === 'kubernetes') {
     return () => removeStatefulSet(new Kubectl(platform.target), clusterId);
   }
-  // Connecting loads the Docker client library. By the time a cleanup is needed, the harness's
-  // files may have been replaced or removed.
+  // Connect now, because that loads the Docker client library. By the time a cleanup is needed, the
+  // harness's files may have been replaced or removed.
   const engine = await connectEngine();
   const { services } = platform;
   return async () => {

@@ -3,9 +3,12 @@
 // patches those functions with the code in `node-image/machine-code` (see vdso.ts). Programs that
 // make the system call directly, and 32-bit programs, still see the real time.
 //
-// If the node's system calls are intercepted, `node-image/lib/Agent/Clock.pm` patches new programs
-// and corrects absolute timeouts. Otherwise the agent polls for both: it patches new programs a
-// little late, and can only report waits with absolute timeouts.
+// A clock's *shift* is its offset and drift relative to the real clock.
+//
+// If the node was started through the launcher (../docker/launcher.ts), its system calls are
+// intercepted by a Perl helper process. That helper (`node-image/lib/Agent/Clock.pm`) patches new
+// programs and corrects absolute timeouts. Otherwise the agent polls for both: it patches new
+// programs a little late, and can only report waits with absolute timeouts.
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -45,7 +48,10 @@ const pollIntervalMs = 20;
 const scansPerWaitScan = 5;
 
 export class NodeClocks {
-  /** The requests that `AgentCalls` describes. Those that touch a process's memory take turns. */
+  /**
+   * Handles the controller's clock requests, which `AgentCalls` describes. Requests that access a
+   * process's memory run one at a time.
+   */
   readonly handlers: AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> = {
     checkClocks: async () => {
       this.#checkWriteAccess();
@@ -95,13 +101,19 @@ export class NodeClocks {
     }
   }
 
-  /** Read on first use, because that throws on a machine without support for clock faults. */
+  /**
+   * The vDSO is read on first use, because reading it throws on a machine that does not support
+   * clock faults.
+   */
   get #vdso(): Vdso {
     this.#cachedVdso ??= readVdso();
     return this.#cachedVdso;
   }
 
-  /** Rewrites unused bytes of the agent's own vDSO with the same values. */
+  /**
+   * Throws unless the kernel allows writes to a vDSO. To find out, it rewrites unused bytes of the
+   * agent's own vDSO with the same values.
+   */
   #checkWriteAccess(): void {
     const { freeOffset, code } = this.#vdso;
     const mapping = present(findVdsoMapping(process.pid), 'the agent must have a vDSO mapping');
@@ -185,15 +197,18 @@ export class NodeClocks {
     }
   }
 
-  /** Copies the clock functions of the node's main process into a helper, and calls them there. */
+  /**
+   * Returns the time that the node sees. The clock functions of its main process are copied into
+   * the clock reader process, and called there.
+   */
   async #readTime(): Promise<NodeTime | null> {
     const pid = (await this.#processes.inspect())?.pid;
     const functions = pid === undefined ? null : copyVdso(pid);
     if (functions === null) {
       return null;
     }
-    // The helper patches a new program before its first instruction. Until then the process has the
-    // kernel's functions, whose time the node never sees.
+    // Report no time for a program that the Perl helper has yet to patch. The patch comes before
+    // the program's first instruction, so the node never sees the unpatched time.
     if (this.#shifts !== null && this.#launcher.isStarted && !isPatched(this.#vdso, functions)) {
       return null;
     }
@@ -215,7 +230,7 @@ export class NodeClocks {
   }
 }
 
-/** The launcher's helper needs ptrace to correct absolute timeouts. */
+/** Rejects if ptrace is forbidden. The Perl helper needs it to correct absolute timeouts. */
 async function checkPtrace(): Promise<void> {
   await exec('perl', ['-I/app/lib', '-MAgent::Clock', '-e', 'Agent::Clock::check_ptrace()']).catch((thrown: Error) => {
     if (!thrown.message.includes('ptrace: ')) {

@@ -54,7 +54,8 @@ export async function startHelper(
       return value;
     }
     await closed;
-    // A helper that was killed, or could not be spawned, says nothing about the kernel's features.
+    // If the helper was killed or could not be spawned, do not report the caller's error, which
+    // would blame a missing kernel feature.
     if (child.signalCode !== null || child.pid === undefined) {
       throw new ChaosError('helper-failed', `the helper ${program} failed: ${child.signalCode ?? stderrTail}`);
     }
@@ -100,7 +101,10 @@ export function launcherHelper(): LauncherHelper {
   };
 }
 
-/** The socket of a sidecar (`sidecar.ts`), in its own container. */
+/**
+ * The Unix socket on which a Compose service's sidecar (`sidecar.ts`) listens, as a path in the
+ * sidecar's container.
+ */
 export const sidecarSocket = '/tmp/sidecar';
 const sidecarStartTimeoutMs = 5000;
 

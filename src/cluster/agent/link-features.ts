@@ -1,4 +1,5 @@
-// Tries the kernel features of link faults, so that a missing one shows before a run, not in it.
+// Tests the kernel features that network faults need, so that a missing feature is reported before
+// a run begins.
 
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { combineConditions, type LinkCondition } from '../../base/ports/conditions.ts';

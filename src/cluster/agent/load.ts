@@ -90,7 +90,8 @@ class ThreadWaits {
     });
     threads.sort(([, a], [, b]) => b.recentCpuMs - a.recentCpuMs);
 
-    // Only watched threads have a measurement. If they have all exited, take the former busiest.
+    // Only watched threads have a measurement. If they have all exited, use the thread that was
+    // busiest at the previous call.
     const candidates = [...threads.map(([name]) => name), ...this.#watched.keys()];
     const busiest = candidates.map((name) => this.#watched.get(name)).find((watched) => watched !== undefined);
     const worstMs = busiest?.worstMs ?? null;

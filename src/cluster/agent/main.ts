@@ -48,7 +48,8 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   ...diskHandlers(diskHelper, filter),
   ...watchHandlers(diskHelper),
   state: async () => {
-    // Wait for the packet filter to be ready. Only some faults need it.
+    // Wait until the packet filter is set up. Ignore a failure here, because only some faults need
+    // the filter.
     await succeeds(filter.dropped());
     return { nodeVersion: process.version, kernel: release(), nft: await nftVersion().catch(() => 'no nft') };
   },
@@ -75,7 +76,7 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   listening: async () => listeningAddresses(socketTable()),
 };
 
-// This also runs after an uncaught exception.
+// Undo the faults in a container that outlives the agent, even after an uncaught exception.
 process.on('exit', () => {
   if (!isAttached) {
     return;
@@ -87,8 +88,8 @@ process.on('exit', () => {
 serveRequests(handlers, () => void exit());
 
 async function exit(): Promise<void> {
-  // A command that is still running would add its rules after their removal. Both of these requests
-  // queue behind such commands.
+  // Wait for running nft and iptables commands, which could otherwise add rules after the cleanup.
+  // Reading the counters does that, because reads queue behind those commands.
   if (isAttached) {
     await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(pendingCommandsTimeoutMs)]);
   }

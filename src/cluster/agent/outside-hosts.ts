@@ -1,3 +1,7 @@
+// Handles a program's calls to hosts outside the cluster, such as a payment API. A *stub* is a
+// container that stands in for such a host. The stub's agent runs a proxy in front of it, which
+// injects HTTP errors. Agents also run a DNS server, which records lookups of hosts without a stub.
+
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import http from 'node:http';
@@ -9,10 +13,12 @@ import { exec } from './command.ts';
 import { type AgentHandlers, nameServerAddress } from './protocol.ts';
 
 const dnsHeaderBytes = 12;
-/** The flags of a response that says NXDOMAIN, and its counts: the question, and no records. */
+/**
+ * The header of an NXDOMAIN response after the id: the flags, and counts for one question and no
+ * records.
+ */
 const noSuchHost = Buffer.of(0x81, 0x83, 0, 1, 0, 0, 0, 0, 0, 0);
 
-/** Serves the stub of an outside host, and records the hosts that have none. */
 export function outsideHostHandlers() {
   const errors = new HttpErrors(Math.random);
   const unknownHosts = new Set<string>();
@@ -21,8 +27,8 @@ export function outsideHostHandlers() {
       const nextStatus = errors.nextStatus.bind(errors);
       const { plain, secure } = createStubProxy({ http, https, certificate, stubPort, nextStatus });
 
-      // Redirection leaves ports 80 and 443 free for the stub itself, and lets the harness reach it
-      // without faults.
+      // The proxy listens on a free port, and nft redirects the nodes' connections to it. So ports
+      // 80 and 443 stay free for the stub, and the harness can reach the stub without faults.
       const redirect = async (from: number, server: http.Server): Promise<string> => {
         await once(server.listen(0, '0.0.0.0'), 'listening');
         const { port } = server.address() as AddressInfo;

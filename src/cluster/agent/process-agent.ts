@@ -1,9 +1,9 @@
 // The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the
 // container's PID namespace, so it dies with the container. The pod's links are left to a second
-// agent (`main.ts`), which outlives it and can always remove its rules.
+// agent (`main.ts`), which outlives the container and so can always remove its packet filter rules.
 //
-// The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a helper has the
-// same effect with ptrace.
+// The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a Perl helper
+// process stops or kills it with ptrace instead.
 
 import { type HelperProcess, startHelper } from './helper.ts';
 import { processHandlers } from './process-handlers.ts';
@@ -40,12 +40,16 @@ async function send(pid: number, signal: NodeSignal): Promise<void> {
   }
 }
 
-/** Ends the helper. The kernel then resumes its tracees, or kills those that were marked for it. */
+/**
+ * Ends the helper. The kernel then resumes its tracees, or kills the tracees for which SIGKILL was
+ * requested.
+ */
 async function releaseTracees(): Promise<void> {
   await tracer?.request('exit').catch(() => undefined);
 }
 
-// The helper is waited for, because the node's PID 1 may not reap an orphan.
+// The agent waits for the helper to exit first. An orphaned helper could remain a zombie, because
+// the node's PID 1 may not reap it.
 serveRequests(
   processHandlers(nodeProcesses('/proc', send, 't')),
   () => void releaseTracees().then(() => process.exit(0)),

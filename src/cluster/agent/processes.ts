@@ -3,8 +3,8 @@
 //
 // The kernel's states are R (running), S (sleeping), D (uninterruptible sleep), T (stopped by a
 // signal), t (stopped by a tracer), and Z and X (dead). A process that the cgroup freezer has
-// paused has no state of its own. It shows by its wait channel: the kernel function that it sleeps
-// in.
+// paused has no state of its own. It is recognized by its wait channel: the kernel function that it
+// sleeps in.
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -116,9 +116,10 @@ async function inspectMainProcess({ proc, stoppedState }: ProcessAccess): Promis
     return first?.status ?? null;
   }
 
-  // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it
-  // while a process is still on a run queue, which a process that was just frozen may be on a
-  // busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
+  // Look again after a delay, because without a wait channel a frozen process looks like a sleeping
+  // one. The kernel omits the channel while a process is still on a run queue, as can happen just
+  // after a freeze on a busy machine. Some kernels always omit it. In that case the process counts
+  // as frozen if it was not scheduled during the delay.
   const { pid, detail } = first.status;
   const switchesBefore = contextSwitches(proc, pid);
   await sleep(activitySampleMs);
@@ -178,8 +179,8 @@ async function whileStopped<T>(
 }
 
 /**
- * Returns the state of the main process, and whether it proves that the process is paused or is
- * not. Returns null if there is no such process.
+ * Returns the status of the main process, or null if there is no such process. `isCertain` is false
+ * if the process could be either asleep or frozen.
  */
 function readMainProcess(
   proc: string,
@@ -259,7 +260,7 @@ function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
 }
 
 function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState: StoppedState): boolean {
-  // The engine reports when killed processes have exited.
+  // Do not wait for these signals here, because the engine reports when the processes have exited.
   if (signal === 'SIGKILL' || signal === 'SIGTERM') {
     return true;
   }

@@ -1,17 +1,18 @@
 // The sidecar of a docker-compose service whose system calls are intercepted. It is in the same
 // project (see `compose-override.ts`), and owns the service's PID namespace.
 //
-// Interception needs a helper process for the program's whole lifetime, and a power cut needs one
-// that outlives it. So the helper runs here, not in an agent, and agents send their requests
-// through a socket. When the last agent disconnects, for whatever reason, all disk faults are
-// undone.
+// Interception needs a helper process for the program's whole lifetime, and a power cut needs that
+// helper to outlive the program. So the helper runs here, not in an agent, and agents send their
+// requests through a socket. When the last agent disconnects, for whatever reason, all disk faults
+// are undone.
 
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { launcherHelper, sidecarSocket } from './helper.ts';
 
-// The request `rest` undoes all faults, and `rules` without arguments begins with none.
+// The helper's request `rest` undoes all faults and leaves the helper idle. The request `rules`,
+// without arguments, activates it with no faults.
 const helper = launcherHelper();
 await helper.request('rest');
 

@@ -12,9 +12,9 @@ import { formatDelay, type HelperProcess, startHelper } from './helper.ts';
 import { serialQueue, succeeds } from './promises.ts';
 
 /**
- * Delays, drops and reorders packets from selected addresses. It can also reset connections, except
- * for `drop-commits`. The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`),
- * which starts on the first such fault. Calls take effect in order.
+ * Delays, drops and reorders packets from selected addresses. It also injects the faults that reset
+ * connections, apart from the fault `drop-commits`. The kernel queues the packets to a Perl helper
+ * (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect in order.
  */
 export interface LinkShaper {
   /** Replaces the current link conditions with the given ones, keyed by source address. */

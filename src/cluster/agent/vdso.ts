@@ -1,6 +1,7 @@
 // Patches the vDSO, the small library with the clock functions that the kernel maps into every
-// process. The patch puts our own clock functions, with the shifts that they apply, into the unused
-// space at the end of the vDSO, and overwrites the start of each original with a jump:
+// process. The patch puts our own clock functions, with the shifts (offset and drift) that they
+// apply, into the unused space at the end of the vDSO, and overwrites the start of each original
+// with a jump:
 //
 //   | ... clock_gettime: jump ... | shifts | offsets of the replacements | replacements |
 //   0                             freeOffset
@@ -187,7 +188,7 @@ export function copyVdso(pid: number): Buffer | null {
   return isCurrent(mapping) ? copy : null;
 }
 
-/** A mapping ends when its process exits or executes another program. */
+/** Whether the mapping still exists. It ends when its process exits or executes another program. */
 function isCurrent({ pid, start }: VdsoMapping): boolean {
   return findVdsoMapping(pid)?.start === start;
 }

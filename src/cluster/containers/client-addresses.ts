@@ -69,8 +69,8 @@ async function forwardedAddresses(
   );
   const ping = (node: string) =>
     succeeds(withLoadScaledTimeout(pingTimeoutMs, forwarder(node).ping(), () => new Error('timed out')));
-  // A relay can take longer to start than a request may, so none is left to the first request. If a
-  // node has exited, its relay may fail to start, and the check of its readiness says why.
+  // Start the relays now, because starting one can take longer than a client's request timeout. A
+  // failure is ignored: the node may have exited, which the readiness check reports.
   await Promise.all(nodes.map(({ node }) => ping(node)));
 
   return {
@@ -91,7 +91,7 @@ function forNode<Value>(values: ReadonlyMap<string, Value>, node: string): Value
 }
 
 const probeTimeoutMs = 1000;
-/** Includes the start of a relay. */
+/** This timeout includes the time that the relay process takes to start. */
 const pingTimeoutMs = 10_000;
 const probeIntervalMs = 20;
 

@@ -1,10 +1,10 @@
-// What Docker, Compose and Kubernetes have in common. `start` has the platform provide the pods,
-// makes them reachable by clients, and waits until the system is ready. From then on, a fault of a
-// link goes to the pods' agents, and a fault of a process to its `PodProcess`.
+// The base class of the clusters on Docker, Compose and Kubernetes. `start` gets the pods from the
+// platform, makes them reachable by clients, and waits until the system is ready. From then on, a
+// fault of a link goes to the pods' agents, and a fault of a process to its `PodProcess`.
 //
 // A *pod* is a node with its *agent*, the process beside it that injects faults. The *plan* tells
 // the system the names and addresses of all nodes. The *watchdog* is a separate process that
-// removes the cluster if this one dies.
+// removes the cluster if the controller dies.
 //
 // `stop` may be called at any moment, also during `start`. That is why the steps of a start call
 // `throwIfStopped`.
@@ -130,7 +130,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.podSet = new PodSet({ nodes: this.nodes, system, exitHandling: (node) => this.exitHandling(node) });
     this.machine = new AgentMeter(this.podSet.links);
 
-    // Nemeses look at these ports before the start, when there are no agents yet.
+    // These ports look up the link faults on each call, because nemeses inspect the ports before
+    // the cluster starts, when there are no agents yet.
     this.partitions = {
       cut: async (fault, links) => this.requireStarted().cut(fault, links),
       heal: async (fault) => this.requireStarted().heal(fault),
@@ -249,7 +250,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   }
 
   startCount(node: string): number {
-    // Crashes are also reported while the cluster starts or stops.
+    // Avoid `getPod`, which throws while the cluster starts or stops. Crash reports need the count
+    // at those times too.
     return this.podSet.pod(node)?.lifecycle.startCount ?? 0;
   }
 
@@ -350,7 +352,10 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     );
   }
 
-  /** The pods of a machine share its kernel, so one of them stands for all. */
+  /**
+   * Rejects if the kernel lacks a feature that the run's network faults need. Only one pod per
+   * machine is checked, because the pods of a machine share its kernel.
+   */
   async #checkLinkFeatures(): Promise<void> {
     const { features } = this.options;
     const pods = this.podSet.pods.filter(({ node }) => this.hosts.some(([first]) => first === node));
@@ -408,7 +413,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const addresses = await clientAddresses(this.#addressKind, this.podSet.pods, portOf);
     this.#clientAddresses?.close();
     this.#clientAddresses = addresses;
-    // A `stop` during the wait above could not close these addresses yet.
+    // If `stop` was called during the wait above, it has missed these addresses, so close them
+    // here.
     if (this.podSet.isStopped) {
       addresses.close();
     }

@@ -91,7 +91,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         if (incoming !== null) {
           degraded[address] = incoming;
         }
-        // Duplicates are the one effect that the sender's agent makes.
+        // Duplication is the only kind of degradation that the sender's agent applies.
         if (outgoing !== null && outgoing.duplicateRatio > 0) {
           duplicated[address] = outgoing.duplicateRatio;
         }

@@ -7,8 +7,9 @@ export const dataDirectory = '/data';
 const traceName = 'trace.jsonl';
 
 /**
- * Writes `stdout.log`, `stderr.log` and their `.origins.jsonl` files. Each frame of output begins
- * with a timestamp.
+ * Writes `stdout.log` and `stderr.log`. Beside each, an `.origins.jsonl` file records the time of
+ * every line, relative to the Unix time `originMs`. `output` consists of frames: chunks of text
+ * that each begin with the platform's timestamp.
  */
 export async function writeLogs(
   directory: string,
@@ -50,7 +51,8 @@ export async function copyData(
 
   // A `keep` pattern of `^$` matches no path, so a database of gigabytes need not be read.
   const isComplete = keep.source !== '^$' && (await extract(dataDirectory, destinationOf));
-  // An archive is cut short if any file shrinks while it is being read, which can lose the trace.
+  // Fetch the trace separately if it may be missing. An archive is cut short if any file shrinks
+  // while it is being read.
   if (!isComplete || !hasTrace) {
     await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? tracePath : null));
   }

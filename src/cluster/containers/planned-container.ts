@@ -16,7 +16,11 @@ export interface PlannedContainer {
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** `inherited` has the image's variables as `NAME=value`. The probe extends its `NODE_OPTIONS`. */
+/**
+ * Evaluates the system definition for one node. A program that uses the Raft library also gets the
+ * probe (src/probe), which is preloaded through `NODE_OPTIONS`. `inherited` lists the image's
+ * environment variables as `NAME=value`, so that the image's own `NODE_OPTIONS` are kept.
+ */
 export function plannedContainer(
   system: SystemDefinition,
   node: NodeDescriptor,

@@ -11,8 +11,8 @@ import { killedExitCode, type NodeExit } from './lifecycle.ts';
 import type { Pod } from './pod.ts';
 
 /**
- * The response to an unexpected exit. It is no crash if the harness has caused it indirectly, for
- * example with a disk fault.
+ * How to handle a node's unexpected exit. It is reported as a crash unless the harness caused it
+ * indirectly, for example with a disk fault.
  */
 export type ExitHandling = 'crash' | 'ignore' | 'restart';
 
@@ -129,7 +129,8 @@ export class PodSet<P extends Pod> {
     if (exitRequested) {
       return null;
     }
-    // Ask before any wait, because the next process may exit meanwhile.
+    // Query the cause before awaiting anything, because the node may restart and exit again
+    // meanwhile.
     const pendingCause = this.#exitCause(node, exitCode, signalled);
 
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the
@@ -142,11 +143,13 @@ export class PodSet<P extends Pod> {
     const { system, exitHandling } = this.#options;
     const handling = await exitHandling(node);
     if (handling !== 'crash') {
-      // This is no crash loop, so the node waits only as long as before a first restart.
+      // Count this as a first restart, which has the shortest backoff, because the node did not
+      // crash.
       return handling === 'restart' ? 1 : null;
     }
 
-    // It is a crash. After a failed liveness probe, the kubelet restarts even an unsupervised node.
+    // The node has crashed. It is restarted if it failed by itself and the system has a restart
+    // policy. After a failed liveness probe, the kubelet restarts it in any case.
     const output = await this.lastOutput(node).catch(() => '');
     const cause = await pendingCause;
     const isOwnFailure = exitCode !== 0 && externalCauses[cause] === null;

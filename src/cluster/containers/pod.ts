@@ -23,7 +23,10 @@ export interface Pod {
   readonly process: PodProcess;
 }
 
-/** A node's process. Methods without a comment are those of `Cluster`, for one node. */
+/**
+ * A node's process. Methods without a comment work like the methods of the same name in `Cluster`,
+ * for one node.
+ */
 export interface PodProcess {
   readonly isPowerOff: boolean;
   pause(method: PauseMethod): Promise<void>;
@@ -55,7 +58,7 @@ export interface CollectOptions {
   readonly keep: RegExp | null;
   /** Output from before this Unix time is left out. */
   readonly sinceS: number;
-  /** The Unix time from which the times of lines are counted. */
+  /** The Unix time that the recorded times of output lines are relative to. */
   readonly originMs: number;
 }
 

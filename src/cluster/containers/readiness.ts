@@ -128,8 +128,8 @@ async function retryUntilReady({
 }
 
 /**
- * Makes one attempt at a time. Nobody awaits them, so that exits and the timeout are noticed while
- * one hangs.
+ * Runs readiness checks in the background, one at a time. The caller polls `state` instead of
+ * awaiting them, so that it notices exits and the timeout even if a check hangs.
  */
 class BackgroundAttempts {
   state: 'idle' | 'pending' | 'ready' = 'idle';

@@ -1,6 +1,7 @@
-// The last build step of a program's image. Native add-ons are copied as they were installed,
-// maybe for another platform or version of Node.js. A program may load one only during a request,
-// and would be blamed for the crash. So this loads them first, and fails if a needed one does not.
+// This script is the last step in building the image of a user's Node.js program. Native add-ons
+// are copied as they were installed, maybe for another platform or version of Node.js. A program
+// may load one only during a request, and would be blamed for the crash. So the script tries to
+// load the add-ons, and fails the build if a required add-on does not load.
 //
 // It runs in the program's folder, and may import nothing of raft-chaos.
 
@@ -25,7 +26,7 @@ function readManifest(folder: string): Manifest {
   return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8').trim()) : {};
 }
 
-/** Returns the folders of those packages that are installed. */
+/** Resolves package names from `folder`. Returns the folders of the packages that are installed. */
 function findPackages(folder: string, names: readonly string[]): readonly string[] {
   const searched = createRequire(join(folder, 'package.json')).resolve.paths('any-package') ?? [];
   return names
@@ -34,7 +35,7 @@ function findPackages(folder: string, names: readonly string[]): readonly string
     .map((path) => realpathSync(path));
 }
 
-/** Returns the folders of the packages that the one in `folder` cannot do without. */
+/** Returns the folders of the non-optional dependencies of the package in `folder`. */
 function requiredPackages(folder: string): readonly string[] {
   const { dependencies, peerDependencies, optionalDependencies = {}, peerDependenciesMeta = {} } = readManifest(folder);
   return findPackages(folder, [
@@ -60,7 +61,10 @@ function failureOf(statement: string, cwd: string): string | null {
   return status === 0 ? null : stderr.trim().replace(/\s+/g, ' ') || `exited with ${signal ?? status}`;
 }
 
-/** Packages often bring add-ons for many platforms, so one that loads is enough. */
+/**
+ * Returns the last error if these packages have add-ons and none of them loads, and otherwise null.
+ * One working add-on is enough, because packages often ship add-ons for many platforms.
+ */
 function addOnFailure(packages: readonly string[]): string | null {
   let failure: string | null = null;
   for (const file of packages.flatMap(findAddOns)) {
@@ -72,8 +76,9 @@ function addOnFailure(packages: readonly string[]): string | null {
   return failure;
 }
 
-// Maps each package to one that depends on it, and grows during the loop. Development dependencies
-// are left out: most projects have a bundler or a test runner with an add-on.
+// Maps the folder of each package to the folder of a package that depends on it. The loop below
+// adds entries as it walks the dependency graph. Development dependencies are left out, because
+// most projects have a bundler or a test runner with an add-on.
 const dependents = new Map<string, string | null>([[process.cwd(), null]]);
 // A monorepo may list the program's dependencies at its root.
 for (let parent = dirname(process.cwd()); parent !== '/'; parent = dirname(parent)) {

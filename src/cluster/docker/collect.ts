@@ -53,7 +53,8 @@ export async function getDataArchive(container: Docker.Container): Promise<NodeJ
 }
 
 /**
- * How many of the last lines are read: usually, to search for a pattern, and after a stack dump.
+ * How many lines to read from the end of the log: by default, when searching for a pattern, and
+ * when the log ends with a stack dump.
  */
 const tailLines = { usual: 100, search: 5000, stackDump: 20_000 };
 
@@ -84,7 +85,8 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
   const text = await readText(
     isRestarted ? { tail: tailLines.usual, since: previousExitS } : { tail: tailLines.usual },
   );
-  // After the cause, Go prints the stacks of all goroutines, and Rust the panics of other threads.
+  // Read further back after a panic. Its cause comes first, and is followed by the stacks of all
+  // goroutines in Go, or by the panics of other threads in Rust.
   const isStackDump = /^goroutine \d+ /m.test(text) || rustPanic.test(text);
   const dumpSinceS = isRestarted ? previousExitS : startS;
   const wholeDump = isStackDump ? await readText({ tail: tailLines.stackDump, since: dumpSinceS }) : '';

@@ -106,7 +106,7 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
   return network;
 }
 
-/** What the pods of one cluster share. */
+/** The context that all pods of a cluster are created with. */
 interface PodContext {
   readonly engine: Engine;
   readonly request: PodsRequest;
@@ -122,7 +122,8 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   throwIfStopped();
   const { id: agentId, link } = await startPodAgent(context, planned, program.port);
 
-  // An upgrade changes the image, and a wipe the descriptor. Each outlasts the other.
+  // Replacement containers are created from these two variables. An upgrade changes `image`, and a
+  // wipe changes `descriptor`. So a wiped node stays upgraded, and vice versa.
   const { images } = request;
   let image = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
   let descriptor = planned;
@@ -147,7 +148,8 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   const control = agentControl(link, address, program.port);
   const process = new NodeProcess({ node, control, container, lifecycle, isHeldDown: () => request.isHeldDown(node) });
 
-  // Both keep the agent. An upgrade also copies the node's data into the new container.
+  // A wipe and an upgrade both replace the node's container, and keep its agent. An upgrade also
+  // copies the node's data into the new container.
   let replacements = 0;
   const wipe = async (): Promise<void> => {
     descriptor = { ...planned, joins: true };
@@ -192,7 +194,8 @@ async function startPodAgent(
 ): Promise<StartedAgent> {
   const { runId, system, labels, images } = request;
   const stubs = stubsOf(system);
-  // Other systems may be name servers themselves, and need port 53.
+  // The agent runs a DNS server only for a Node.js `program` or a system with stubs. Any other
+  // system may need port 53 itself.
   const servesNames = system.program !== undefined || stubs.length > 0;
   const { id, link } = await startAgent(engine, {
     node,
@@ -225,7 +228,10 @@ function builtImageOf(images: PodImages, node: string): BaseImage | null {
   return dependencyImage === undefined ? images.node : dependencyImage;
 }
 
-/** The settings of the user's testcontainer if `image` is one, or else just the built image. */
+/**
+ * Returns the settings of the user's Testcontainers definition, if `image` has one. Otherwise the
+ * settings only name the built image.
+ */
 async function containerSettings(
   plan: ClusterInfo,
   node: NodeDescriptor,
@@ -270,8 +276,8 @@ export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): P
     Hostname: options.node,
     HostConfig: {
       ...cgroup,
-      // Node.js reaps no orphans. A killed child of the node would stay a zombie, and its PID file
-      // would then keep the node from restarting.
+      // Run an init process, because Node.js reaps no orphans. A killed child of the node would
+      // otherwise stay a zombie, and its PID file would then keep the node from restarting.
       Init: true,
       NetworkMode: options.networkId,
       // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not
@@ -397,7 +403,7 @@ async function createNodeContainer({ docker, cgroup }: Engine, options: NodeOpti
     }
     const missingDirectories = (await hasDataDirectory(container)) ? [] : [dataDirectory];
     const allFiles = { ...files, ...launcherFiles };
-    // The engine starts a process for each archive, even an empty one.
+    // Skip an empty archive, because the engine starts a process for each upload.
     if (missingDirectories.length > 0 || Object.keys(allFiles).length > 0) {
       await container.putArchive(createArchive(allFiles, missingDirectories), { path: '/' });
     }

@@ -4,7 +4,10 @@ import tar from 'tar-stream';
 import type { DataFile } from '../maintenance.ts';
 import { getDataArchive } from './collect.ts';
 
-/** Logs are large, and `buffer` of node:stream/consumers would copy them repeatedly. */
+/**
+ * Reads a stream into one buffer. `buffer` from node:stream/consumers is not used, because it would
+ * copy large files repeatedly.
+ */
 async function concat(stream: AsyncIterable<unknown>): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for await (const chunk of stream) {
@@ -14,8 +17,8 @@ async function concat(stream: AsyncIterable<unknown>): Promise<Buffer> {
 }
 
 /**
- * Reads files through the engine, which also works for a stopped container. Rejects if a running
- * node truncates a file meanwhile.
+ * Reads the node's data files whose paths match `pattern`. It uses the engine's archive API, which
+ * also works for a stopped container. Rejects if a running node truncates a file meanwhile.
  */
 export async function readDataFiles(container: Docker.Container, pattern: RegExp): Promise<readonly DataFile[]> {
   const archive = await getDataArchive(container);

@@ -1,5 +1,6 @@
-// The connection to the Docker engine and its errors, and the labels by which the resources of a
-// cluster, and the process that owns them, can be found after that process has died.
+// Connects to the Docker engine, and interprets its errors. This file also defines the labels that
+// mark a cluster's resources and the process that owns them, so that they can be cleaned up after
+// that process has died.
 
 import { existsSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -57,7 +58,8 @@ function isRootless({ SecurityOptions }: EngineInfo): boolean {
  * containers.
  */
 export async function connectEngine(): Promise<Engine> {
-  // Through the environment, dockerode, testcontainers and child processes get the same engine.
+  // Store the engine's address in the environment, so that dockerode, testcontainers and child
+  // processes all use the same engine.
   const address = Object.assign(process.env, findDockerEngine()).DOCKER_HOST || 'its default socket';
   try {
     const { default: Dockerode } = await import('dockerode');
@@ -118,7 +120,8 @@ interface ProgressLine {
  */
 export function followProgress(docker: Docker, progress: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Unlike the modem's, this method decodes BuildKit's progress. The type declarations lack it.
+    // Unlike `docker.modem.followProgress`, this method decodes BuildKit's progress. The cast is
+    // needed because the type declarations lack it.
     (docker as unknown as Docker['modem']).followProgress(progress, (failure, lines: readonly ProgressLine[]) => {
       const error = failure?.message ?? lines.map((line) => line.errorDetail?.message ?? line.error).find(Boolean);
       if (error === undefined) {
@@ -233,7 +236,8 @@ export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unkno
     return readStartTicks(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
   }
 
-  // Without /proc, as on macOS and Windows, a reused PID only delays the cluster's removal.
+  // Without /proc, as on macOS and Windows, only the host name and PID can be compared. At worst, a
+  // reused PID delays the cluster's removal.
   if (owner.host !== current.host) {
     return 'unknown';
   }

@@ -1,7 +1,8 @@
-// Wraps a container's entrypoint, for disk and clock faults and for cron jobs. The launcher
-// installs a seccomp filter and then runs the node's program. From then on, the kernel holds each
-// system call that the filter selects until the agent's helper has handled it. The launcher's code
-// is prebuilt in node-image/machine-code, and the filter is assembled here.
+// Wraps a container's entrypoint, for disk and clock faults and for cron jobs. For faults, the
+// wrapper is the *launcher*. It installs a seccomp filter and then runs the node's program. From
+// then on, the kernel holds each system call that the filter selects until the agent's Perl helper
+// process has handled it. The launcher's code is prebuilt in node-image/machine-code, and the
+// filter is assembled here.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -87,7 +88,10 @@ export async function requireNativeImage(docker: Docker, image: string) {
   return { processor, Config };
 }
 
-/** Runs its arguments every `$0` seconds until they fail, and passes SIGTERM on. */
+/**
+ * A shell script that runs its arguments as a command every `$0` seconds, until the command fails.
+ * It forwards SIGTERM to the command.
+ */
 const scheduleScript = `trap 'kill $job 2>/dev/null; wait $job; exit 0' TERM
 while :; do sleep "$0" & timer=$!; "$@" & job=$!; wait $job || exit; wait $timer; done`;
 
@@ -132,7 +136,8 @@ export async function launcherFailure(container: Docker.Container): Promise<stri
   if (State.ExitCode === launcherExitCodes.cannotExecute) {
     return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
   }
-  // The agent has tried the engine's default profile. Under that, this status is the program's own.
+  // Blame seccomp only if the container has a custom profile. The agent has verified that the
+  // engine's default profile works, so under that profile the exit code came from the program.
   const hasOwnProfile = HostConfig.SecurityOpt?.some((option: string) => /^seccomp[=:](?!unconfined)/.test(option));
   if (hasOwnProfile && State.ExitCode === launcherExitCodes.seccompRefused) {
     throw new ChaosError('cannot-launch', "the container's seccomp profile forbids intercepting system calls", {

@@ -82,7 +82,7 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
     const addresses = Array.from({ length: options.nodeCount }, (_, index) => addressAt(subnet, 2 + index));
     return { id, subnet: formatSubnet(subnet), addresses };
   } catch (thrown) {
-    // Docker's words, and Podman's.
+    // The pattern matches both Docker's and Podman's error for a subnet that is taken.
     if (/overlap|subnet .* already used/i.test(engineMessage(thrown))) {
       return null;
     }

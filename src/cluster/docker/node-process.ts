@@ -1,12 +1,14 @@
-// The faults of a node's process in Docker. An operation acts through the engine or through a
-// `ProcessControl`, and then waits until the node's `Lifecycle` shows the start or exit, which
-// node-watch.ts learns from the engine's events. Before it ends a process, it notes that in the
-// `Lifecycle`, so that the exit is not reported as a crash.
+// Pauses, kills and restarts a node's process in Docker. An operation acts through the engine or a
+// `ProcessControl`, and then waits until the node's `Lifecycle` shows the start or exit.
+// (node-watch.ts updates the `Lifecycle` from the engine's events.) An intended exit is first noted
+// in the `Lifecycle`, so that it is not reported as a crash.
 //
-// A node is paused by SIGSTOP or by the cgroup *freezer* (`docker pause`); to *thaw* it undoes the
-// latter. Its *agent* is the container beside it that sends signals and simulates power cuts.
+// A node is paused by SIGSTOP or by the cgroup *freezer* (`docker pause`), and to *thaw* it means
+// to unfreeze it. Its *agent* is the container beside it that sends signals and simulates power
+// cuts.
 //
-// Public operations take turns in a queue. Private methods assume that it is their caller's turn.
+// Public operations run one at a time, in a queue. Private methods must be called from within a
+// queued operation.
 
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
@@ -56,7 +58,7 @@ export interface NodeProcessOptions {
   /** The node's own container, not its agent's. */
   readonly container: Docker.Container;
   readonly lifecycle: Lifecycle;
-  /** While this holds, the node is not started. */
+  /** While this returns true, requests to restart the node are ignored. */
   readonly isHeldDown?: () => boolean;
 }
 
@@ -74,7 +76,10 @@ export class NodeProcess implements PodProcess {
   /** Whether a fault has stopped the node, so that its supervisor must not restart it. */
   #shouldStayDown = false;
   #isPowerOff = false;
-  /** The image's own files whose unsynced writes survived the last power cut. */
+  /**
+   * The files whose unsynced writes the last power cut did not undo, because they belong to the
+   * image and not to the node's data.
+   */
   #sparedFiles: readonly string[] = [];
 
   constructor(options: NodeProcessOptions) {
@@ -110,7 +115,8 @@ export class NodeProcess implements PodProcess {
 
   /**
    * Simulates a power cut: kills the node and undoes its unsynced writes. All of its traffic is
-   * dropped until it restarts. Resolves to the spared files.
+   * dropped until it restarts. Resolves to the paths of the image's files whose unsynced writes
+   * were kept.
    */
   async cutPower(files: PowerCutFiles = 'data'): Promise<readonly string[]> {
     await this.#enqueue(async () => {
@@ -162,7 +168,8 @@ export class NodeProcess implements PodProcess {
   }
 
   /**
-   * Kills the node, and restarts it in the container that `create` returns. The old one is kept.
+   * Kills the node, and restarts it in the container that `create` returns. The old container is
+   * kept for its logs.
    */
   replace(create: (previous: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
     return this.#enqueue(async () => {

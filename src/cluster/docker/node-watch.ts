@@ -28,7 +28,8 @@ export interface WatchedNodes {
 export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise<NodeWatch> {
   const lifecycles = new Map(watched.nodes.map((node) => [node, new Lifecycle()]));
   const options: Docker.GetEventsOptions = {
-    // There is no filter by event, because Podman's has other names than those that it reports.
+    // Do not filter by event name, because Podman's filter expects different names than its events
+    // have.
     filters: { type: ['container'], ...watched.filters },
   };
   const stream = (await docker.getEvents(options)) as Readable;
@@ -88,7 +89,7 @@ function applyEvent(
       lifecycle.exitClassified = watched.onExit({ node, lifecycle, exitCode, exitRequested, kill, signalled });
       break;
     }
-    // Podman calls it `remove`.
+    // Docker calls this event `destroy`, and Podman calls it `remove`.
     case 'destroy':
     case 'remove':
       lifecycle.removed = true;

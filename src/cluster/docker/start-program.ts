@@ -7,7 +7,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import nodeModule from 'node:module';
 import { createJiti } from 'jiti';
 
-// Remove this file from the arguments, so that the program finds its own where it expects them.
+// Remove this file from the arguments, so that the program finds its own arguments where it expects
+// them.
 process.argv.splice(1, 1);
 const program = process.argv[1]!;
 const main = new nodeModule.Module(program);
@@ -21,8 +22,9 @@ nodeModule.Module = new Proxy(nodeModule.Module, {
 const sourceMaps = new Map<string, nodeModule.SourceMap | null>();
 
 /**
- * The image has compiled code under the names of the TypeScript files. Node.js does not apply the
- * source maps of what jiti runs.
+ * Maps a location in a stack trace back to the TypeScript source. In the image, the TypeScript
+ * files contain compiled code with inline source maps, and Node.js does not apply source maps to
+ * code that jiti runs.
  */
 function toSourceLocation(location: string, file: string, line: string, column: string): string {
   if (!sourceMaps.has(file)) {
@@ -30,7 +32,7 @@ function toSourceLocation(location: string, file: string, line: string, column: 
     const [, base64] = /sourceMappingURL=.*base64,(.*)$/.exec(code) ?? [];
     sourceMaps.set(file, base64 === undefined ? null : new nodeModule.SourceMap(JSON.parse(atob(base64))));
   }
-  // jiti keeps lines, but not columns.
+  // Look up only the line, because jiti's own transformation preserves lines but not columns.
   const entry = sourceMaps.get(file)?.findEntry(Number(line) - 1, Number.MAX_SAFE_INTEGER) ?? {};
   return 'originalLine' in entry ? `${file}:${Number(entry.originalLine) + 1}:${column}` : location;
 }

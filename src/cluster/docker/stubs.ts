@@ -12,8 +12,9 @@ const certificateFile = '/etc/raft-chaos/stubs.pem';
 const trustVariables = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE'];
 
 /**
- * Makes a container trust the system's stubs. If the definition names one of its own `files` for
- * that, their certificates are appended to it.
+ * Makes a container trust the TLS certificates of the system's stubs, which stand in for outside
+ * hosts. If one of `trustVariables` already points to a file in the definition's `files`, the
+ * certificates are appended to that file.
  */
 export function trustingStubs(container: PlannedContainer, system: SystemDefinition): PlannedContainer {
   const certificates = stubsOf(system).map((host) => stubCertificate(host).cert);

@@ -33,7 +33,7 @@ export class ContainerProcess implements PodProcess {
   readonly #port: number;
   readonly #log: (line: string) => void;
   readonly #enqueue = serialQueue();
-  /** The address that the pod's DNS name is known to have. Null if the pod has no such name. */
+  /** The address that the pod's DNS name last resolved to. Null if the pod has no DNS name. */
   #publishedAddress: string | null = null;
 
   constructor(pod: PodTracker, port: number, log: (line: string) => void) {
@@ -45,7 +45,8 @@ export class ContainerProcess implements PodProcess {
   /** Waits for the agents, and finds out whether the pod has a DNS name. */
   async prepare(): Promise<void> {
     await this.#awaitAgents();
-    // A user's pod has been running for a while, so one lookup is enough.
+    // Wait for the DNS record only if the harness has deployed the pod. A user's pod has been
+    // running for a while, so one lookup is enough.
     await this.#awaitDns(this.#pod.options.isOwned ? dnsTimeoutMs : 0);
   }
 
@@ -98,8 +99,8 @@ export class ContainerProcess implements PodProcess {
   }
 
   /**
-   * Waits until Kubernetes has restarted the node. Other calls do not wait for that, because it may
-   * depend on another node being resumed.
+   * Waits until Kubernetes has restarted the node. The wait does not block the queue of operations,
+   * because the restart may depend on another node being resumed.
    */
   async restart(): Promise<void> {
     const pod = this.#pod;
@@ -111,7 +112,7 @@ export class ContainerProcess implements PodProcess {
 
     await lifecycle.exitClassified;
     // Deleting the pod skips the kubelet's back-off. That is done only to the harness's own pods,
-    // because others may not keep their data.
+    // because a user's pod might lose its data.
     if (options.isOwned) {
       await this.#enqueue(async () => {
         if (isBackingOff()) {
@@ -124,8 +125,8 @@ export class ContainerProcess implements PodProcess {
 
     await this.#waitOrThrow(hasStarted, restartTimeoutMs, 'start');
     await this.#awaitAgents();
-    // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the
-    // fault.
+    // The other nodes cannot reach a new pod until its DNS name resolves to the new address. Wait
+    // for that, so that the delay counts as part of the fault.
     if (this.#publishedAddress !== null && this.#publishedAddress !== pod.address) {
       await this.#awaitDns(dnsTimeoutMs);
     }
@@ -137,8 +138,8 @@ export class ContainerProcess implements PodProcess {
 
   async lastOutput(pattern?: RegExp): Promise<string> {
     const { logs, lifecycle, lastTermination } = this.#pod;
-    // The process may restart while the output is fetched. Kubernetes rounds the time of the exit
-    // down to seconds.
+    // Ignore output from after the exit, because the process may restart during the fetch. Add a
+    // second, because Kubernetes rounds the time of the exit down.
     const exitMs = Date.parse(lastTermination?.finishedAt ?? '');
     const endMs = lifecycle.alive || Number.isNaN(exitMs) ? Infinity : exitMs + 1000;
     await logs.fetch().catch(() => undefined);
@@ -164,7 +165,7 @@ export class ContainerProcess implements PodProcess {
     const { logs, lifecycle, agents, options } = this.#pod;
     await logs.fetch().catch((error: unknown) => (lifecycle.alive ? Promise.reject(error) : undefined));
     await writeLogs(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
-    // Without the watch, crashes may have gone unseen.
+    // Fail if the watch on the pods was lost, because crashes may then have gone unnoticed.
     options.watch.throwIfClosed();
 
     const agent = agents.get('network');
@@ -182,7 +183,8 @@ export class ContainerProcess implements PodProcess {
     const pod = this.#pod;
     const { startCount } = pod.lifecycle;
     const target = { address: pod.address, port: this.#port, waitMs: connectTimeoutMs };
-    // The network agent sees no process, but can try the port.
+    // A pod has two agents, and the process agent dies with the node. Fall back to the network
+    // agent, which cannot see the process but can test its port.
     const inspection =
       (await pod.requestWhenStarted('process', 'observe', target)) ??
       (await pod.requestWhenStarted('network', 'observe', target));
@@ -198,7 +200,7 @@ export class ContainerProcess implements PodProcess {
       return;
     }
     const hasExited = this.#exitPredicate();
-    // The agent dies with the process, so its response may never come.
+    // Assume that the signal arrives. The agent dies with the process, so it may never respond.
     lifecycle.kill = Promise.resolve(true);
     await this.#signal('SIGKILL');
     await this.#waitOrThrow(hasExited, statusTimeoutMs, 'exit');

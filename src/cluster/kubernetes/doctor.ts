@@ -7,8 +7,9 @@ import { KubernetesCluster, type KubernetesOptions } from './kubernetes-cluster.
 import { type RoleName, requireRights } from './rights.ts';
 
 /**
- * Checks the rights and the images, and starts agents in the system's pods or in one built-in node.
- * Only that shows whether the pod security level allows them and the cluster can pull their image.
+ * Checks whether runs can work in a Kubernetes namespace. It checks the RBAC permissions and the
+ * images, and then starts agents in the system's pods, or in one built-in node. Only a real start
+ * shows whether the pod security level allows agents, and whether the cluster can pull their image.
  * Injects no fault. Rejects only for a malformed target.
  */
 export async function kubernetesDoctor(options: KubernetesOptions): Promise<readonly DoctorCheck[]> {

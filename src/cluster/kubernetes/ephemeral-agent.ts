@@ -21,20 +21,21 @@ export interface AgentContext {
 }
 
 /**
- * A `network` agent lives as long as its pod, and reads its data volumes. A `process` agent dies
- * with the container that it targets.
+ * Each pod gets two agents. The `network` agent injects link faults and reads the data volumes, and
+ * lives as long as the pod. The `process` agent pauses and kills the container `target`, and dies
+ * with it.
  */
 export type AgentRole =
   | { readonly kind: 'network'; readonly mounts: readonly VolumeMount[] }
   | { readonly kind: 'process'; readonly target: string };
 
 /**
- * An agent that has heard nothing for this long undoes its faults and exits. A broken connection
- * does not always close its stdin.
+ * An agent that has heard nothing for this long undoes its faults and exits. The timeout is needed
+ * because a broken connection does not always close the agent's stdin.
  */
 export const idleTimeoutMs = 30_000;
 const heartbeatIntervalMs = 3000;
-/** Includes pulling the image. */
+/** This timeout includes the time to pull the image. */
 const startTimeoutMs = 180_000;
 /** How long kubectl gets to exit by itself after the agent's input is closed. */
 const exitTimeoutMs = 5000;
@@ -55,7 +56,7 @@ export class EphemeralAgent {
   link: AgentLink | null = null;
   readonly #context: AgentContext;
   readonly #pod: PodObject['metadata'];
-  /** The container of the latest attempt to start. */
+  /** The name of the container that the latest start attempt has added. */
   #containerName = '';
   #isClosed = false;
 
@@ -76,7 +77,7 @@ export class EphemeralAgent {
   }
 
   /**
-   * Makes the agent undo its faults and exit. One that is still starting does so as soon as it
+   * Makes the agent undo its faults and exit. An agent that is still starting does so as soon as it
    * runs.
    */
   async close(): Promise<void> {
@@ -87,8 +88,9 @@ export class EphemeralAgent {
   }
 
   /**
-   * The kubelet never retries an ephemeral container, for example one whose target was dead at that
-   * moment. So each attempt adds a new one.
+   * Starts the agent, with retries. An attempt can fail, for example if the target container is
+   * dead at that moment. The kubelet never retries an ephemeral container, so each attempt adds a
+   * new container.
    */
   async #start(role: AgentRole): Promise<void> {
     for (let attempt = 1; !this.#isClosed; attempt++) {
@@ -104,7 +106,8 @@ export class EphemeralAgent {
         if (!this.#isClosed && (isPermanent || attempt === maxAttempts)) {
           throw error;
         }
-        // If the target has exited, the kubelet reports that within a second or two.
+        // Wait before retrying. If the target has exited, the kubelet reports that within a second
+        // or two, and this agent is then closed.
         await this.#context.watch.until(() => this.#isClosed, 2000);
       }
     }
@@ -128,7 +131,7 @@ export class EphemeralAgent {
     }
   }
 
-  /** Returns false while the container is starting, and throws if it has failed to. */
+  /** Returns false while the container is starting, and throws if it has failed to start. */
   #isContainerRunning(): boolean {
     const { watch, agentImage } = this.#context;
     if (watch.pods.get(this.#pod.name)?.metadata.uid !== this.#pod.uid) {

@@ -6,7 +6,7 @@ import { connectEngine } from '../docker/engine.ts';
 import { type ImageOptions, podImages } from '../docker/images/images.ts';
 import type { ContainerStatus } from './pod-object.ts';
 
-/** `node` is null if the pods exist already. */
+/** The names of the images that a run uses. `node` is null if the run tests existing pods. */
 export interface ClusterImages {
   readonly agent: string;
   readonly node: string | null;
@@ -16,7 +16,7 @@ const pushTimeoutMs = 900_000;
 
 /**
  * Builds the images with the local Docker engine, and pushes them to RAFT_CHAOS_REGISTRY if that is
- * set. RAFT_CHAOS_AGENT_IMAGE replaces the agent's.
+ * set. RAFT_CHAOS_AGENT_IMAGE names an existing image to use for the agent instead.
  */
 export async function clusterImages(options: ImageOptions): Promise<ClusterImages> {
   const { RAFT_CHAOS_AGENT_IMAGE: agentImage, RAFT_CHAOS_REGISTRY: registry } = options.environment;
@@ -35,7 +35,10 @@ export async function clusterImages(options: ImageOptions): Promise<ClusterImage
   return { agent: agentImage || (await publish(agent.reference)), node: node && (await publish(node.reference)) };
 }
 
-/** Uses the `docker` command, because it has the user's credentials. */
+/**
+ * Pushes an image, and resolves to its name in the registry. It uses the `docker` command, which
+ * has the user's credentials.
+ */
 async function push(reference: string, registry: string, log: (line: string) => void): Promise<string> {
   const target = `${registry.replace(/\/$/, '')}/${reference}`;
   const docker = (...args: string[]) => promisify(execFile)('docker', args, { timeout: pushTimeoutMs });
@@ -51,8 +54,8 @@ async function push(reference: string, registry: string, log: (line: string) => 
 }
 
 /**
- * The image of a container. A local name is never pulled, because a public registry might have a
- * stranger's image of that name.
+ * Returns the image fields of a container spec. A name without a slash denotes a local image. It is
+ * never pulled, because a public registry might have a stranger's image of that name.
  */
 export function imageSettings(image: string): object {
   return { image, imagePullPolicy: image.includes('/') ? 'IfNotPresent' : 'Never' };

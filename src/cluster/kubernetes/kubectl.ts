@@ -72,8 +72,8 @@ export class Kubectl {
     });
 
     child.stdin.end(input);
-    // A consumer may stop early, as at the padding of an archive. kubectl would fail if it could
-    // not write the rest.
+    // Drain any output that `consume` leaves unread, such as the padding of an archive. kubectl
+    // would fail if it could not write it.
     const consumed = consume(child.stdout.iterator({ destroyOnReturn: false })).finally(() => child.stdout.resume());
     const timeoutError = () => new ChaosError('kubectl-timeout', `${call} timed out`, { remedy });
     try {
@@ -87,8 +87,8 @@ export class Kubectl {
   /** Starts a call without a timeout. The caller must limit its own waits, and use `endCall`. */
   spawn(args: readonly string[]): ChildProcessWithoutNullStreams {
     const child = spawn('kubectl', [`--context=${this.context}`, `--namespace=${this.namespace}`, ...args], {
-      // After one slow write, kubectl's WebSocket stops sending but stays open. The older protocol
-      // has no such limit.
+      // Use the older SPDY protocol. After one slow write, kubectl's WebSocket stops sending but
+      // stays open.
       env: { ...process.env, KUBECTL_REMOTE_COMMAND_WEBSOCKETS: 'false' },
       // Ctrl-C must not reach kubectl: an interrupted run still heals its faults.
       detached: true,

@@ -24,11 +24,11 @@ import { type RoleName, requireRights } from './rights.ts';
 import { createStatefulSet, podOfNode, removeStatefulSet } from './stateful-set.ts';
 
 export interface KubernetesOptions extends ContainerOptions {
-  /** CONTEXT/NAMESPACE. */
+  /** The kubectl context and the namespace, as `CONTEXT/NAMESPACE`. */
   readonly target: string;
   /**
-   * Whether pods may be deleted. Off by default, because it needs more rights, and pods that come
-   * back.
+   * Whether pods may be deleted. Off by default, because it needs more permissions, and a
+   * Kubernetes controller that recreates the pods.
    */
   readonly podFaultsEnabled?: boolean;
 }
@@ -37,11 +37,17 @@ interface KubernetesPod extends Pod {
   readonly process: ContainerProcess;
 }
 
-/** Includes scheduling, provisioning a volume and pulling the image. */
+/**
+ * How long a pod may take to start, including scheduling, provisioning a volume and pulling the
+ * image.
+ */
 const podTimeoutMs = 180_000;
 /** A wait for a pod is logged once it has taken this long. */
 const slowPodMs = 10_000;
-/** The agents of a dead run exit once they are idle. The rest is time for the kubelet's report. */
+/**
+ * How long to wait for the agents of an earlier, dead run to exit: their idle timeout, plus time
+ * for the kubelet to report the exit.
+ */
 const abandonedAgentTimeoutMs = idleTimeoutMs + 10_000;
 
 /**
@@ -62,7 +68,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly #target: string;
   readonly #kubectl: Kubectl;
   readonly #watch: PodWatch;
-  /** Null if the cluster creates its own pods. */
+  /** The user's pods that are tested, or null if the harness deploys its own. */
   readonly #existing: KubernetesPods | null;
   /** The machine that each node was last seen on, and all addresses that nodes have had. */
   readonly #machines = new Map<string, string>();
@@ -123,7 +129,8 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       await this.#deploy(images.node);
     }
 
-    // No pod is touched unless all of them can be tested.
+    // Check all pods before adding an agent to any, so that none is modified unless all can be
+    // tested.
     await Promise.all(this.nodes.map((node) => this.#awaitPod(node)));
     const pods = await settleAll(this.nodes.map((node) => this.#attach(node, images)));
     if (this.#existing !== null) {
@@ -201,7 +208,10 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     });
   }
 
-  /** A user's container must be running. One that the harness deployed may have exited again. */
+  /**
+   * Whether the node's container has started. A user's container must also be running now, whereas
+   * a container that the harness deployed may have exited since.
+   */
   #hasContainerStarted(node: string): boolean {
     const pod = this.#objectOf(node);
     if (pod === undefined || isTerminating(pod)) {
@@ -269,7 +279,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
       this.#machines.set(node, spec.nodeName);
     }
     this.#usedAddresses.add(status?.podIP);
-    // If an agent is lost, the next fault or healing reports that.
+    // Ignore a failure. If an agent is lost, the next request to inject or heal a fault reports it.
     this.reapplyLinkFaults().catch(() => undefined);
   }
 

@@ -2,15 +2,16 @@ import { serialQueue } from '../agent/promises.ts';
 import type { Kubectl } from './kubectl.ts';
 
 /**
- * Gathers a container's output during a run. Kubernetes keeps only the latest part, of two starts,
- * and none of a deleted pod. It merges stdout and stderr.
+ * Accumulates a container's output during a run, with stdout and stderr merged. Fetching it at the
+ * end would not be enough: Kubernetes rotates logs, keeps them only for the current and the
+ * previous process, and discards them when the pod is deleted.
  */
 export class PodLogs {
   readonly #kubectl: Kubectl;
   readonly #args: readonly string[];
   /**
-   * Each line begins with its time in nanoseconds, so lines that are fetched twice are equal, and
-   * others are not.
+   * The set removes lines that were fetched twice. Lines that were printed twice stay distinct,
+   * because each begins with a nanosecond timestamp.
    */
   readonly #lines = new Set<string>();
   readonly #enqueue = serialQueue();
@@ -29,7 +30,7 @@ export class PodLogs {
     return [...this.#lines].sort();
   }
 
-  /** Fetches the new lines of the latest start. */
+  /** Fetches the lines that the most recent process has printed since the last fetch. */
   fetch(): Promise<void> {
     return this.#enqueue(async () => {
       const lines = await this.#read([`--since-time=${this.#lastTime}`]);
@@ -54,7 +55,7 @@ export class PodLogs {
 
   async #read(flags: readonly string[], timeoutMs = 30_000): Promise<readonly string[]> {
     const output = await this.#kubectl.run([...this.#args, ...flags], { timeoutMs });
-    // The kubelet's own errors have no timestamp.
+    // Drop lines without a timestamp, which are the kubelet's own error messages.
     const lines = output.split('\n').filter((line) => /^\d{4}-\S+ /.test(line));
     for (const line of lines) {
       this.#lines.add(`${line}\n`);

@@ -1,6 +1,9 @@
 // Kubernetes reports states, not events, and may skip some. The harness needs the starts and exits
 // of a node, so they are derived here: a new container ID is a new process, and a new UID under the
 // same name is a new pod. Each container that is seen gets at most one start and one exit.
+//
+// Each pod also gets two agents (ephemeral-agent.ts). The *network agent* injects link faults, and
+// lives as long as the pod. The *process agent* sends signals, and dies with the node's container.
 
 import { ChaosError, errorCode } from '../../base/errors.ts';
 import type { AgentCalls, AgentOperation } from '../agent/protocol.ts';
@@ -39,23 +42,23 @@ interface RunningContainer {
 
 /** How long the kubelet may take to report an exit. */
 export const statusTimeoutMs = 30_000;
-/** Output is fetched before the kubelet can rotate it away. */
+/** How often output is fetched, so that it is not lost to the kubelet's log rotation. */
 const logIntervalMs = 20_000;
 /** A time before any output. */
 const longAgo = new Date(1000);
-/** Stands for the UID while no pod has the name. */
+/** The placeholder for the UID while the pod does not exist. */
 const noPodUid = '';
 /**
- * The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM,
- * and by SIGKILL.
+ * The exit codes of a process that the kubelet has stopped: 0 if it handled SIGTERM, 143 if SIGTERM
+ * killed it, and 137 if SIGKILL did.
  */
 const stoppedExitCodes = [0, 143, killedExitCode];
 /** The codes with which a request may fail because the agent or its target has just died. */
 const agentDeathCodes = new Set<string | undefined>(['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed']);
 
 /**
- * Follows the pods of one name: turns their states into the starts and exits of a node, keeps
- * agents in them, and routes requests to those.
+ * Tracks a node's pod, and any pod that replaces it under the same name. It reports the node's
+ * starts and exits, keeps agents running in the pod, and routes requests to the agents.
  */
 export class PodTracker implements AgentLink {
   readonly options: TrackerOptions;
@@ -64,7 +67,7 @@ export class PodTracker implements AgentLink {
   readonly agents = new Map<AgentRole['kind'], EphemeralAgent>();
   address = noAddress;
   lastTermination: Termination | undefined;
-  /** Whether a failed probe explains the last exit. */
+  /** Whether a failed liveness or startup probe explains the last exit. */
   isProbeSuspected = false;
   /** The UID of the pod that the harness has deleted last. */
   deletedUid: string | null = null;
@@ -108,8 +111,9 @@ export class PodTracker implements AgentLink {
   }
 
   /**
-   * Does not wait for an agent that is starting, so that one new pod does not delay the faults of
-   * all links.
+   * Sends a request to one of the pod's agents. If that agent is gone or still starting, returns
+   * the operation's fallback result, or rejects if it has none. Waiting would let one new pod delay
+   * the faults on all links.
    */
   async request<Op extends AgentOperation>(
     op: Op,
@@ -128,8 +132,8 @@ export class PodTracker implements AgentLink {
   }
 
   /**
-   * Waits for the agent to start. Resolves to undefined if its container or pod is gone, or goes
-   * away before the response.
+   * Waits for the agent to start, and sends it a request. Resolves to undefined if its container or
+   * pod is gone, or goes away before the response.
    */
   async requestWhenStarted<Op extends AgentOperation>(
     kind: AgentRole['kind'],
@@ -159,8 +163,8 @@ export class PodTracker implements AgentLink {
     try {
       return await agent?.link?.request(op, params);
     } catch (error) {
-      // An agent dies before the kubelet reports the reason. Measurements of the load cannot wait
-      // for that.
+      // If the agent may have died with its container or pod, wait for the kubelet to confirm that,
+      // and then ignore the error. Load measurements cannot wait so long.
       const mayHaveDied = op !== 'load' && agentDeathCodes.has(errorCode(error));
       if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, statusTimeoutMs))) {
         return undefined;
@@ -238,7 +242,10 @@ export class PodTracker implements AgentLink {
     await agent?.close();
   }
 
-  /** Records which container runs now, if any. One that ran before has then exited unreported. */
+  /**
+   * Records which container is running now, if any. If a different container was running before, it
+   * must have exited without a report, so its exit is handled first.
+   */
   #setRunning(containerId: string | undefined, uid: string): void {
     if (this.#running?.containerId === containerId) {
       return;
@@ -259,7 +266,8 @@ export class PodTracker implements AgentLink {
     }
 
     const { lifecycle } = this;
-    // The kernel's kill has the same exit code as the harness's, and may come first.
+    // Do not attribute an OOM kill to the harness. It has the same exit code as the harness's
+    // SIGKILL, and may have come first.
     const kill = termination?.reason === 'OOMKilled' ? null : lifecycle.kill;
     const exitRequested = lifecycle.exitRequested || this.#running.uid === this.deletedUid;
     // Without a report, the exit code is known only if the harness has killed the process.
@@ -290,8 +298,9 @@ export class PodTracker implements AgentLink {
   }
 
   /**
-   * Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So
-   * a probe is suspected by how the container has ended.
+   * Infers from the way a container ended whether a failed probe caused its exit. Kubernetes
+   * reports failed probes only as Events, which are unreliable: the kubelet drops them if a pod has
+   * many.
    */
   #suspectsProbe({ containerId, uid, restartCount }: RunningContainer, termination: Termination | undefined): boolean {
     const { livenessProbe, startupProbe } = this.options.container;
@@ -303,10 +312,11 @@ export class PodTracker implements AgentLink {
       return stoppedExitCodes.includes(termination.exitCode);
     }
 
-    // The kubelet reports a crash before it restarts the container. After a failed probe it stops
-    // and restarts in one step, and its garbage collector may remove the old container meanwhile.
-    // Then that exit is never reported, but the new container is. If someone else has removed the
-    // container, the kubelet counts a restart before there is a new one.
+    // The exit was never reported, which has two possible causes. (A crash is not one of them,
+    // because the kubelet reports a crash before it restarts the container.)
+    // - After a failed probe, the kubelet stops and restarts the container in one step, and may
+    //   garbage-collect the old one meanwhile. The status then shows a new container.
+    // - If someone else removed the container, the restart count rises before there is a new one.
     const isReplaced = (this.status?.containerID ?? containerId) !== containerId;
     return isReplaced && this.object?.metadata.uid === uid && this.status?.restartCount === restartCount + 1;
   }

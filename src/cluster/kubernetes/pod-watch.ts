@@ -11,7 +11,7 @@ import type { PodObject } from './pod-object.ts';
  * does not outlive a killed controller for long.
  */
 const watchTimeoutS = 20;
-/** The retries outlast a restart of the API server of 30 s. */
+/** With their backoff, this many attempts outlast a 30 s restart of the API server. */
 const maxFailures = 6;
 const backoffPerFailureMs = 2000;
 const relistDelayMs = 100;

@@ -28,8 +28,9 @@ interface Right {
 }
 
 /**
- * Rejects with `no-rights`, and lists all that are missing, unless the user has the rights of these
- * Roles. Rights to the named `pods` are enough.
+ * Checks that the user has the RBAC permissions of these Roles. Otherwise rejects with `no-rights`,
+ * and lists the missing permissions. If `pods` is given, permissions for only those pods are
+ * enough.
  */
 export async function requireRights(
   kubectl: Kubectl,

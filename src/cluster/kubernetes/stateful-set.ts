@@ -11,7 +11,10 @@ function setName(clusterId: string): string {
   return `raft-chaos-${clusterId.slice(0, 8)}`;
 }
 
-/** The pod of a built-in node such as `n2`, and the DNS name that follows it to new addresses. */
+/**
+ * Returns the pod name of a built-in node such as `n2`, and its DNS name, which stays the same when
+ * its address changes.
+ */
 export function podOfNode(clusterId: string, node: string): { readonly pod: string; readonly host: string } {
   const pod = `${setName(clusterId)}-${node.slice(1)}`;
   return { pod, host: `${pod}.${setName(clusterId)}` };
@@ -30,7 +33,8 @@ export async function createStatefulSet(
   const name = setName(plan.id);
   const labels = { [labelNames.cluster]: plan.id };
 
-  // All pods have one template. Kubernetes substitutes the variable.
+  // All pods share one template, so the node's name contains a variable, which Kubernetes replaces
+  // with each pod's index.
   const node = 'n$(POD_INDEX)';
   const environment = programEnvironment(system, { name: node, host: podOfNode(plan.id, node).host }, plan);
   const container = {
@@ -81,8 +85,8 @@ export async function createStatefulSet(
 }
 
 /**
- * Deletes what `createStatefulSet` has created, and resolves to the names. It waits for the volume
- * claims, which outlast their pods.
+ * Deletes what `createStatefulSet` has created, and resolves to the names of the deleted objects.
+ * It waits for the volume claims, which outlast their pods.
  */
 export async function removeStatefulSet(kubectl: Kubectl, clusterId: string): Promise<readonly string[]> {
   const selector = `--selector=${labelNames.cluster}=${clusterId}`;

@@ -1,8 +1,14 @@
+// Implements breakpoints (../breakpoints.ts) for simulated nodes. An *event* is a file operation or
+// a line of output, as text such as `sync /data/wal` or `log elected`.
+
 import type { Breakpoint, Breakpoints, Watch } from '../breakpoints.ts';
 
 type EventListener = (when: Breakpoint['when'], event: string) => void;
 
-/** The calls of a simulated disk that are events, by the names that they have in a container. */
+/**
+ * Maps the calls of a simulated disk to event names, which are the same as in containers. Other
+ * calls cause no event.
+ */
 const eventNames: Readonly<Partial<Record<string, string>>> = {
   write: 'write',
   fdatasync: 'sync',
@@ -60,9 +66,12 @@ export function simulatedBreakpoints(eventsOf: (node: string) => NodeEvents): Br
   };
 }
 
-/** A regular expression with as many stars could take exponential time. */
+/**
+ * Whether an event matches a pattern in which `*` stands for any text. It avoids regular
+ * expressions, which could take exponential time on a pattern with many stars.
+ */
 function matches(pattern: string, event: string): boolean {
-  // No event has a line break, so these anchor the pattern at both ends.
+  // No event has a line break, so the added line breaks anchor the pattern at both ends.
   const text = `\n${event}\n`;
   let offset = 0;
   return `\n${pattern}\n`.split('*').every((part) => {

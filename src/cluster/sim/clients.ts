@@ -20,24 +20,33 @@ import { clientHost } from './sim-node.ts';
  */
 export const observerHost = 'observer';
 
-/** What the clients' machine needs from its cluster. */
+/** The parts of the cluster that the clients' simulated machine needs. */
 interface ClientContext {
   readonly random: Random;
   readonly obstacles: Obstacles;
   plan(): ClusterInfo;
   /** Ends the simulation with an error. */
   fail(error: ChaosError): void;
-  /** Returns whether the request that has just timed out must still end. */
+  /**
+   * Called when a client's request times out. Returns whether the node is still required to respond
+   * to it eventually (see hangs.ts).
+   */
   onRequestTimeout(): boolean;
 }
 
-/** The two hosts that send requests to the nodes, and take no faults. */
+/**
+ * The two simulated hosts that send requests to the nodes: one for the workload's clients, and one
+ * for status requests. No faults are injected into them.
+ */
 export class SimClients {
   readonly #world: MemoryWorld;
   #client: RequestClient | null = null;
   /** The client that sends status requests to the nodes. */
   #statusClient: RequestClient | null = null;
-  /** Null for the built-in node, whose clients are part of the harness. */
+  /**
+   * Returns the clock of the simulated process whose code is running. It is null for the built-in
+   * node, whose clients are part of the harness.
+   */
   #callerClock: SimulatedClients['callerClock'] | null = null;
   #log = '';
 
@@ -91,7 +100,10 @@ export class SimClients {
     this.#statusClient = null;
   }
 
-  /** Code that awaits a response must resume where it sent the request, to keep its clock. */
+  /**
+   * Wraps a callback so that it runs in the simulated process that sent the request. Code that
+   * awaits the response thus keeps using that process's clock.
+   */
   #bindToCaller(done: Callback<ApiResponse>): Callback<ApiResponse> {
     const clock = this.#callerClock?.();
     return clock === undefined ? done : (outcome) => clock.soon(() => done(outcome));

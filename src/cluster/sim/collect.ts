@@ -6,10 +6,10 @@ import type { SimNode } from './sim-node.ts';
  * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match
  * `keepPattern` to `data/` below it. This is the only part of a simulation that writes real files.
  *
- * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` has the history
- * time of its line n and, if known, the line of the user's code that printed it:
- * `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for each of the
- * node's crashes, and `errors.json` a `ServerError` for each of its 5xx responses.
+ * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` describes line n of
+ * `stdout.log`: its time on the history's clock and, if known, the line of the user's code that
+ * printed it: `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for
+ * each of the node's crashes, and `errors.json` a `ServerError` for each of its 5xx responses.
  */
 export function collectSimNode(
   node: SimNode,

@@ -1,4 +1,5 @@
-// The simulator's part in finding hangs: which requests must end, and what may excuse them.
+// Supports the check for hangs, which are requests that a service never answers. This file decides
+// which requests must be answered, and finds half-open connections that may explain a hang.
 
 import { formatAddress } from '../../base/ports/network.ts';
 import type { MemoryNetwork } from '../../simulator/world/network.ts';
@@ -8,6 +9,8 @@ import type { SimOptions } from './options.ts';
 const timeoutsPerDisconnect = 4;
 
 /**
+ * Returns a function that decides whether a client stays connected after a request times out.
+ *
  * A correct handler need not respond once its client has disconnected, so a hang shows only on an
  * open connection. Most clients therefore stay connected after their timeout, as if behind a proxy.
  * The others disconnect, which handlers must survive too.
@@ -18,16 +21,18 @@ export function createDisconnectPolicy(mustRespond: () => boolean): () => boolea
 }
 
 /**
- * Whether every request must end. Replicas may drop one when the leader changes, and rely on the
- * client to retry it.
+ * Whether the system must eventually answer every request. This applies only to services, because a
+ * replicated system may drop a request when its leader changes, and rely on the client to retry.
  */
 export function mustRequestsEnd({ system, mayBlock }: Pick<SimOptions, 'system' | 'mayBlock'>): boolean {
   return kindOf(system) === 'service' && !mayBlock;
 }
 
 /**
- * Prefers a connection that the node has opened. One of a dependency counts too: a database keeps
- * the locks of a client that has vanished, and a worker or another service may be blocked itself.
+ * Describes a half-open connection that may be blocking the node, or returns undefined. It looks
+ * first at the connections that the node has opened, and then at its dependencies' connections.
+ * These matter because a database keeps the locks of a client that has vanished, and a worker or
+ * another service may itself be blocked.
  */
 export function findHalfOpenConnection(
   network: MemoryNetwork,

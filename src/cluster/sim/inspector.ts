@@ -25,7 +25,10 @@ interface SimNodes {
 export class SimInspector implements Inspector {
   readonly leader: Inspector['leader'];
   readonly status: Inspector['status'];
-  /** The system's monitor of protocol rules. Null if it has none, or the run is unwatched. */
+  /**
+   * The monitor sees the nodes' protocol state, and checks it against the protocol's rules. Null if
+   * the system has no monitor, or if the option `watched` is off.
+   */
   readonly monitor: ClusterMonitor | null;
   readonly #options: SimOptions;
   readonly #world: MemoryWorld;

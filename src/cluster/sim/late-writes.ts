@@ -1,3 +1,6 @@
+// Implements the fault `late-writes`: a simulated database delays a write, either before running it
+// (`run`) or before committing it (`commit`). This widens the window for race conditions.
+
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { WriteDelay } from '../../system/machine-hooks.ts';
@@ -6,9 +9,12 @@ import type { DatabaseFaults, LateWriteCounts } from '../cluster.ts';
 const maxDelayMs = 300;
 
 /**
- * The part of each operation timeout in which writes may wait. A database cannot tell which
- * statements belong to one operation, and their delays also add up behind locks and connection
- * pools. All of that ends when no write waits, so this bounds the total delay of any operation.
+ * Time is divided into periods as long as the clients' operation timeout, and writes are delayed
+ * only in this first fraction of each period. With a timeout of 1 s, all delays end within the
+ * first 450 ms of a period, and the other 550 ms have none.
+ *
+ * This bounds the total delay of an operation. A limit per write would not: an operation may have
+ * many statements, and delays also add up behind locks and connection pools.
  */
 const delayingRatio = 0.45;
 
@@ -40,7 +46,10 @@ export class LateWrites implements DatabaseFaults {
     this.#faults.clear();
   }
 
-  /** See `HookedMachine.nextWriteDelay`. */
+  /**
+   * Returns how long a write on this node waits, and at which of `points`. Returns null if it is
+   * not delayed.
+   */
   nextDelay(node: string, points: readonly WriteDelay['before'][]): WriteDelay | null {
     const faults = [...this.#faults.values()].filter(({ nodes }) => nodes.includes(node));
     if (faults.length === 0) {

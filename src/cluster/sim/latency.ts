@@ -11,9 +11,9 @@ const observerSlotNs = 5e6;
 /**
  * Returns the baseline latency of one transmission.
  *
- * Those of status requests are derived from the current time, in 5 ms slots, rather than drawn from
- * a random sequence. The time that a fault spends on status requests therefore does not depend on
- * how many were sent before.
+ * For the harness's status requests, the latency is derived from the current time, in 5 ms slots,
+ * rather than drawn from a random sequence. The time that a fault spends on status requests
+ * therefore does not depend on how many were sent before.
  */
 export function sampleLatencyNs(
   link: VirtualLink,

@@ -7,7 +7,10 @@ export interface SimOptions extends ClusterOptions {
   readonly system: SystemDefinition;
   /** The values of the system's own options. */
   readonly systemOptions?: Readonly<Record<string, string>>;
-  /** The kind of server for each dependency that has a choice. */
+  /**
+   * Which kind of server simulates each dependency, such as `installed` or `container` for
+   * PostgreSQL.
+   */
   readonly servers?: Readonly<Record<string, string>> | undefined;
   /** The baseline latencies for messages between nodes, disk syncs and disk reads. */
   readonly linkLatency: DelayDistribution;
@@ -23,9 +26,12 @@ export interface SimOptions extends ClusterOptions {
    */
   readonly timeoutMs: number;
   /**
-   * The clients' shortest operation timeout, which limits late writes. By default there is none.
+   * The clients' shortest operation timeout. The fault `late-writes` keeps its delays well below
+   * it. By default there is no timeout.
    */
   readonly opTimeoutMs?: number;
-  /** Whether a request may rightly wait for ever, as for a lock that is never released. */
+  /**
+   * Whether a request may legitimately block forever, for example on a lock that is never released.
+   */
   readonly mayBlock?: boolean;
 }

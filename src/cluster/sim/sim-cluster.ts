@@ -1,7 +1,7 @@
 // The simulated backend: the port `Cluster`, implemented on the hosts of simulator/world.
 //
-// Each node and each dependency has a host of its own (sim-node.ts). Two more hosts take no faults:
-// one runs the clients, and the other sends the harness's status requests (clients.ts).
+// Each node and each dependency has a host of its own (sim-node.ts). Two more hosts are exempt from
+// faults: one runs the clients, and the other sends the harness's status requests (clients.ts).
 //
 // Nothing happens unless `drive` is running the virtual clock. Every random choice derives from the
 // seed, so the same calls at the same virtual times give the same run.
@@ -95,8 +95,9 @@ export class SimCluster implements Cluster {
   readonly #warnings = new Set<string>();
   readonly #dumps = new Map<string, object>();
   /**
-   * What the programs use but the simulator does not support. During the start, obstacles are
-   * collected. A later one ends the simulation at once.
+   * Obstacles are features that a program uses but the simulator does not support. During startup
+   * they are collected, so that one error can list them all. After startup, an obstacle ends the
+   * simulation at once.
    */
   readonly #obstacles: Obstacles = new Obstacles(() => {
     if (this.#isStarted) {
@@ -212,7 +213,8 @@ export class SimCluster implements Cluster {
 
   clientAddress(node: string): Address {
     const { port } = programOf(this.system, node);
-    // Clients speak plain HTTP, and a stub's proxy has taken port 443 for TLS.
+    // Clients speak plain HTTP, so they use port 80 of a stub (a stand-in for an outside host),
+    // whose port 443 expects TLS.
     return { host: this.#hostOf(node), port: port === 443 && this.#httpErrors.has(node) ? 80 : port };
   }
 
@@ -365,7 +367,10 @@ export class SimCluster implements Cluster {
     this.#node(name).exitWithError(new Error('crashed'));
   }
 
-  /** Returns whether the request that has just timed out must still end. Warns if not. */
+  /**
+   * Returns whether the node must still answer a request that has just timed out. Adds a warning if
+   * a service is exempt only because the workload's operations may block.
+   */
   #onRequestTimeout(): boolean {
     if (this.#options.mayBlock && kindOf(this.system) === 'service') {
       this.#warnings.add(
@@ -399,8 +404,8 @@ export class SimCluster implements Cluster {
 
   /** Restarts a node at a spare address. */
   async #move(name: string): Promise<void> {
-    // Peers can only authenticate a member that has never connected by its configured address, so a
-    // new member keeps it.
+    // A member that has never connected to its peers keeps its address, because they can
+    // authenticate it only by the configured address.
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
     const isFirstStart = this.#node(name).startCount <= 1;
     const isNewMember = isFirstStart && observerHooksOf(this.system).isKnownToPeers?.(name, disks) === false;
@@ -441,7 +446,10 @@ export class SimCluster implements Cluster {
     return new SimNode(program, this.#world.host(name), observers);
   }
 
-  /** Ends the simulation or records an obstacle. Returns whether the node should start again. */
+  /**
+   * Handles a node's use of something that cannot be simulated, by ending the simulation or
+   * recording an obstacle. Returns whether the node should be started again.
+   */
   #handleUnsupported(name: string, error: Error): boolean {
     if (error instanceof UsageError || error instanceof AbortedError) {
       this.#fail(error);

@@ -1,4 +1,9 @@
 // Starts the programs of a simulated cluster in order, and waits until they are ready.
+//
+// An *obstacle* is a feature that a program uses but the simulator does not support, such as a
+// native add-on. Any obstacle makes the startup fail. A *suspect* is a possible obstacle, which is
+// mentioned only if the startup fails. A *worker* is a background program under test, such as a
+// queue consumer.
 
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { type Clock, deadlineAfter, pollUntil, sleep, withTimeout } from '../../base/ports/clock.ts';
@@ -14,8 +19,8 @@ import type { SimNode } from './sim-node.ts';
 
 const readyPollMs = 50;
 /**
- * How long programs run on after a start with obstacles, to reach those in their first background
- * work.
+ * How long the programs keep running after a startup that hit obstacles. Their first background
+ * tasks may hit more obstacles, which the error then lists too.
  */
 const obstacleSearchMs = 1000;
 
@@ -27,8 +32,8 @@ interface StartupContext {
 }
 
 /**
- * Starts the dependencies, then the nodes and workers. An obstacle does not stop that, so that
- * the error lists those of all programs.
+ * Starts the dependencies, then the nodes and workers. It continues after an obstacle, so that a
+ * single error lists the obstacles of all programs.
  */
 export async function startPrograms(context: StartupContext): Promise<void> {
   const { cluster, options, obstacles } = context;

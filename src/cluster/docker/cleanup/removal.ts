@@ -52,7 +52,7 @@ async function removeResources(
       return [...removed.values()];
     }
 
-    // Give up on a network that the engine still takes for used, long after its containers left.
+    // Give up on a network that the engine still considers in use, long after its containers left.
     const hasContainers = resources.some(({ kind }) => kind === 'container');
     if (hasContainers) {
       emptyDeadline = null;

@@ -1,5 +1,6 @@
-// Disk faults need a container's program to start under the launcher (../launcher.ts). The harness
-// does not start Compose services, so it writes an override file, which the user applies.
+// Disk faults need a container's program to start under the launcher (../launcher.ts), an
+// entrypoint wrapper that lets the harness intercept system calls. The harness does not start
+// Compose services, so it writes an override file, which the user applies.
 
 import { createHash } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
@@ -20,8 +21,8 @@ const overrideName = 'raft-chaos.override.yml';
 const launcherName = '.raft-chaos-launch';
 
 /**
- * Explains why these containers do not support disk faults. A sidecar has one PID namespace, and
- * docker-compose cannot give one to each replica.
+ * Explains why these containers do not support disk faults. Each container needs its own sidecar,
+ * whose PID namespace it shares, and docker-compose cannot give a separate sidecar to each replica.
  */
 export function describeReplicaLimit(replicas: readonly ServiceContainer[]): string {
   return `the disk I/O of Compose replicas (${formatList(replicas.map(({ name }) => name))}) cannot be intercepted`;
@@ -56,7 +57,8 @@ export async function requireLauncher(
     return;
   }
 
-  // Where the launcher cannot work, the override would keep the services from starting.
+  // First check that the launcher works on this machine. If it does not, the override would keep
+  // the services from starting.
   const first = present(outdated[0], 'at least one container must need a restart');
   await requireInterception(docker, { node: first.name, image: agentImage.reference, labels: runLabels });
 
@@ -87,7 +89,8 @@ export async function requireLauncher(
   }
 
   const names = formatList(outdated.map(({ name }) => name));
-  // A user who applied an earlier override wants these faults, so the run must not drop them.
+  // An outdated override gets its own error code. A user who applied it wants these faults, so the
+  // run must not go on without them.
   const code = outdated.some(({ labels }) => labelNames.launcher in labels) ? 'outdated-launcher' : 'needs-launcher';
   throw new ChaosError(code, `disk and power faults require restarting ${names} with a new entrypoint`, {
     remedy: [

@@ -2,7 +2,10 @@ import type { ScopedBreakpoint } from '../../agent/protocol.ts';
 import type { Breakpoints, Watch } from '../../breakpoints.ts';
 import type { AgentLink } from '../../containers/agent-link.ts';
 
-/** Sets breakpoints through the agents of nodes that the launcher has started. */
+/**
+ * Implements breakpoints through the nodes' agents. The nodes' system calls must be intercepted
+ * (see ../launcher.ts).
+ */
 export function agentBreakpoints(linkOf: (node: string) => AgentLink): Breakpoints {
   let watchCount = 0;
   const watch = async (node: string, breakpoint: ScopedBreakpoint | null, onReached?: () => void): Promise<Watch> => {

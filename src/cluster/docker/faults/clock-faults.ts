@@ -81,7 +81,10 @@ export class AgentClockFaults implements ClockFaults {
     await Promise.all([...nodes].map((node) => this.#heal(node)));
   }
 
-  /** Stops the drift first, because only then is the offset that must be undone constant. */
+  /**
+   * Resets a node's clocks. The drift is stopped first, so that the offset no longer changes while
+   * it is being undone.
+   */
   async #heal(node: string): Promise<void> {
     this.#postponed.delete(node);
     const { wall } = this.#shifts.get(node) ?? unshiftedClocks;

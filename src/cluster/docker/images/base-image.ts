@@ -46,7 +46,8 @@ export async function baseImage(
   }
 
   const localReference = localBaseReference();
-  // The user may have pulled the default image for another platform, where the agent cannot work.
+  // Use a cached image only if it has the engine's architecture. The user may have pulled the
+  // default image for another platform, on which the agent cannot work.
   const { Arch } = await docker.version();
   const candidates = [await findImage(docker, defaultBase), await findImage(docker, localReference)];
   const cached = candidates.find((image) => image?.architecture === Arch);
@@ -102,7 +103,10 @@ export async function findImage(docker: Docker, reference: string): Promise<Base
 }
 
 const suite = 'bookworm';
-/** A `program` was written for the user's version of Node.js, and its packages installed by it. */
+/**
+ * The default image has this machine's major version of Node.js, because the user's program was
+ * written and its packages were installed for that version.
+ */
 const defaultBase = `node:${Number.parseInt(process.versions.node, 10)}-${suite}-slim`;
 /**
  * The Debian packages in the base image. Node.js needs libstdc++6, and the agent needs the others.
@@ -160,8 +164,8 @@ async function buildBaseImage(docker: Docker, reference: string): Promise<void> 
 
 /**
  * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `libraries` lists the
- * paths of its shared libraries. Builds such as conda-forge's bring their own, in `../lib`. Those
- * get a folder of their own, so that other programs keep using Debian's.
+ * paths of its shared libraries. Builds such as conda-forge's bundle libraries in `../lib`. Such a
+ * build goes into /opt/node, so that other programs keep using Debian's libraries.
  */
 export function nodeHooks(node: string, libraries: readonly string[]): readonly string[] {
   const bundledLibraries = libraries.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));

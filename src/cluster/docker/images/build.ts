@@ -1,6 +1,7 @@
-// Runs one build, and explains its failure. A user's Dockerfile goes to `docker build` if that is
-// installed, because testcontainers gives BuildKit no credentials: without the CLI, only private
-// images that a `FROM` line names can be used. All other builds need only the engine's socket.
+// Builds a Docker image, and explains the failure if there is one. A user's Dockerfile goes to
+// `docker build` if that is installed, because testcontainers gives BuildKit no credentials:
+// without the CLI, only private images that a `FROM` line names can be used. All other builds need
+// only the engine's socket.
 
 import { execFile } from 'node:child_process';
 import { promisify, stripVTControlCharacters } from 'node:util';
@@ -60,7 +61,10 @@ const remedies: readonly (readonly [RegExp, string])[] = [
 
 const run = promisify(execFile);
 
-/** Podman understands BuildKit's syntax itself, and would not receive the image from buildx. */
+/**
+ * Whether the `docker` command can be used for builds. It is not used with Podman, which
+ * understands BuildKit's syntax itself, and would not receive the image from buildx.
+ */
 function hasDockerCli(): Promise<boolean> {
   return run('docker', ['version']).then(
     ({ stdout }) => !stdout.includes('Podman'),
@@ -75,12 +79,13 @@ async function buildWithCli({ reference, context, dockerfile, buildArgs, platfor
     ...Object.entries(buildArgs).map(([name, value]) => `--build-arg=${name}=${value}`),
     ...(typeof context === 'string' ? [`--file=${dockerfile}`, context] : ['-']),
   ];
-  // Other builders than the engine's own neither see its images nor add to them.
+  // Use the engine's own builder. Other builders can neither read nor store the engine's images.
   const env = { ...process.env, BUILDX_BUILDER: 'default', BUILDKIT_PROGRESS: 'plain' };
   const running = run('docker', args, { env, maxBuffer: 2 ** 28 });
 
   await new Promise((resolve, reject) => {
-    // The error's own message has the build arguments, which may be secret.
+    // Report only the output. The error's own message includes the build arguments, which may be
+    // secret.
     running.then(resolve, ({ stdout, stderr }) => reject(new Error(failedStep(`${stdout}${stderr}`))));
     const input = running.child.stdin?.on('error', () => undefined);
     if (input && typeof context !== 'string') {
@@ -96,7 +101,8 @@ async function buildWithCli({ reference, context, dockerfile, buildArgs, platfor
 /** Returns what `docker build` has printed for the step that failed. */
 function failedStep(output: string): string {
   const text = stripVTControlCharacters(output).replace(/^DEPRECATED: .*\n( +.*\n)*/m, '');
-  // The classic builder stops at that step. BuildKit interleaves steps, and numbers their lines.
+  // With the classic builder, the failed step is the last one. BuildKit interleaves steps, but
+  // prefixes each line with its step's number.
   const [lastStep = ''] = text.split(/^Step \d+\/\d+ : /m).slice(-1);
   const prefix = /^#\d+ (?=ERROR)/m.exec(text)?.[0];
   const isRelevant = (line: string) => (prefix ? line.startsWith(prefix) : !/^(#\d+ | --->|-*\s*$)/.test(line));

@@ -1,7 +1,8 @@
 // Pulls and builds through the image client of testcontainers, which knows `docker login`,
 // credential helpers and .dockerignore. Its public builder is not used, because that needs the
-// reaper's image, drops the engine's errors, and may choose another engine than the run's. The
-// imports below rely on the exact version in package.json.
+// image of Ryuk (the cleanup container of testcontainers), drops the engine's errors, and may
+// choose another engine than the run's. The imports below rely on the exact version in
+// package.json.
 
 import { PassThrough, Readable } from 'node:stream';
 import type Docker from 'dockerode';
@@ -23,14 +24,16 @@ export async function pullImage(docker: Docker, reference: string, platform?: st
   // The client finds the credentials for Docker Hub only for a name without a registry.
   const name = ImageName.fromString(reference.replace(/^(index\.)?docker\.io\//, ''));
   await withImageClient(docker, (client) =>
-    // Only the search for credentials rejects here, and a public image needs none.
+    // `client.pull` rejects only if it cannot look up credentials. Then retry without them, which
+    // works for a public image.
     client.pull(name, { force: true, platform }).catch((loginError: Error) =>
       requestPull(docker, name.string, { platform }).catch((cause: Error) => {
         throw new Error(`${cause.message}; cannot read the credentials: ${loginError.message}`, { cause });
       }),
     ),
   );
-  // The image came from a mirror, so it lacks the name by which it is looked up.
+  // An image from a mirror has a prefixed name. Tag it with the requested name, so that it can be
+  // looked up.
   if (process.env['TESTCONTAINERS_HUB_IMAGE_NAME_PREFIX'] && !reference.includes('@')) {
     await docker.getImage(name.string).tag({ repo: reference });
   }
@@ -42,8 +45,8 @@ export async function buildFolder(docker: Docker, folder: string, options: Docke
 }
 
 /**
- * Pulls the base images of a Dockerfile that may be private. If that fails, the build reports it,
- * provided that it needs the image.
+ * Pulls a Dockerfile's base images in advance, because private images need credentials. Failures
+ * are ignored here: the build reports them if it needs the image.
  */
 export async function pullBaseImages(
   docker: Docker,
@@ -67,7 +70,11 @@ export async function pullBaseImages(
   }
 }
 
-/** The client ignores errors in progress streams, so its requests are followed here instead. */
+/**
+ * Calls `use` with the image client of testcontainers. That client ignores errors in progress
+ * streams. So it gets a stand-in for dockerode, which reads those streams itself, and this function
+ * rejects with their error.
+ */
 async function withImageClient(docker: Docker, use: (client: DockerImageClient) => Promise<void>): Promise<void> {
   const { DockerImageClient } = await import(
     'testcontainers/build/container-runtime/clients/image/docker-image-client.js'
@@ -93,8 +100,8 @@ export async function buildArchive(
   archive: NodeJS.ReadableStream,
   options: Docker.ImageBuildOptions,
 ): Promise<void> {
-  // If a file cannot be read, the engine gets an invalid archive and ends the build. dockerode
-  // would leave BuildKit's session open after an aborted request.
+  // If a file cannot be read, send an invalid archive, so that the engine ends the build. Aborting
+  // the request instead would make dockerode leave BuildKit's session open.
   const body = archive.pipe(new PassThrough());
   let readError: Error | undefined;
   archive.on('error', (error: Error) => {

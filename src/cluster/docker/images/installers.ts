@@ -10,9 +10,12 @@ import { ChaosError } from '../../../base/errors.ts';
 export interface Installer {
   /** A progress message. */
   readonly activity: string;
-  /** The lines of a Dockerfile that copy the folder `installed`, and name what it contains. */
+  /**
+   * The Dockerfile lines that copy the folder `installed` into the image, and list its packages in
+   * a label.
+   */
   readonly lines: readonly string[];
-  /** Creates `installed` in an empty folder. */
+  /** Installs the programs into the subfolder `installed` of an empty folder. */
   readonly install: (folder: string) => Promise<void>;
 }
 
@@ -40,7 +43,10 @@ const condaFolder = '/opt/conda';
 /** conda's names for Docker's architectures, where they differ. */
 const condaArchitectures: Readonly<Record<string, string>> = { amd64: '64', arm64: 'aarch64' };
 
-/** That of the default base image. micromamba would look at this machine, which may have none. */
+/**
+ * The glibc version of the default base image. Without it, micromamba would use this machine's
+ * version, and this machine may have no glibc.
+ */
 const glibcVersion = '2.36';
 
 export function condaInstaller(packages: readonly string[], architecture: string): Installer {
@@ -54,7 +60,8 @@ export function condaInstaller(packages: readonly string[], architecture: string
     ],
     install: (folder) => {
       const location = ['--prefix', join(folder, 'installed'), '--relocate-prefix', condaFolder];
-      // Compiling Python's modules would run the image's Python on this machine.
+      // `--no-pyc` is needed because compiling Python modules would run the image's Python on this
+      // machine.
       const source = ['--channel', 'conda-forge', '--platform', platform, '--no-pyc'];
       const env = { CONDA_OVERRIDE_GLIBC: glibcVersion, ...process.env, CONDA_SUBDIR: platform };
       return runTool(micromamba, ['create', '--yes', '--quiet', ...location, ...source, ...packages], { env });
@@ -68,8 +75,8 @@ export function goInstaller(target: string, architecture: string): Installer {
     activity: `compiling ${target}, which may take minutes`,
     lines: [`LABEL raft-chaos.packages=${JSON.stringify(target)}`, 'COPY installed /usr/local/bin'],
     install: async (folder) => {
-      // `go install` refuses modules with `replace` directives, such as etcd. Those of a dependency
-      // are ignored, so an empty module depends on the package.
+      // `go install` refuses modules with `replace` directives, such as etcd. Go ignores these
+      // directives in dependencies, so build the package as a dependency of an empty module.
       const options = {
         cwd: folder,
         env: { ...process.env, GOOS: 'linux', GOARCH: architecture, CGO_ENABLED: '0', GOWORK: 'off' },

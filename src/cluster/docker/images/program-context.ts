@@ -21,8 +21,8 @@ export async function programContext(program: string): Promise<BuildContext> {
   const compiler = new TypeScriptCompiler();
   compiler.compile(file);
 
-  // An alias or a relative import may lead to another package of a monorepo that is not among the
-  // `dependencies`.
+  // Also include the monorepo packages that a path alias or a relative import leads to, which may
+  // not be listed in `dependencies`.
   const outsideFiles = [file, ...compiler.importedFiles].filter((path) => !path.startsWith(folder + sep));
   const filesByPath = await collectFiles(folder, outsideFiles.map(programFolder));
   if (!filesByPath.has(file)) {
@@ -48,7 +48,10 @@ export async function programContext(program: string): Promise<BuildContext> {
   return new Map([...files, ...(await loaderFiles()), ['Dockerfile', { text }]]);
 }
 
-/** Rethrows the failure of a program's build, as a refusal if check-add-ons.ts has caused it. */
+/**
+ * Rethrows the error of a failed image build. If check-add-ons.ts found a native add-on that does
+ * not load, the error becomes a UsageError that says what to do.
+ */
 export function rethrowProgramFailure(error: Error): never {
   const refusals = error.message.match(/the native add-on of .*/g);
   if (refusals === null) {
@@ -62,8 +65,8 @@ export function rethrowProgramFailure(error: Error): never {
 }
 
 /**
- * Replaces the contents of the TypeScript files that the program imports, and of those in its
- * `sourceFolder`, which it may load dynamically.
+ * Replaces TypeScript files in `files` with their compiled code. This covers the files that the
+ * program imports, and all files in `sourceFolder`, which the program may load dynamically.
  */
 function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFile>, sourceFolder: string): void {
   const isSource = (path: string): boolean =>
@@ -82,7 +85,7 @@ function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFi
         files.set(path, { text });
       }
     } catch (error) {
-      // Only a program that loads the file fails.
+      // Defer the compile error to run time, because the program may never load this file.
       files.set(path, { text: `throw new SyntaxError(${JSON.stringify((error as Error).message)});` });
     }
     for (const imported of compiler.importedFiles) {
