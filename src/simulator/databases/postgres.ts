@@ -28,10 +28,10 @@ export interface PostgresOptions {
    * Migrations that are applied before `files` and `sql`. If they fail, the run ends with the
    * UsageError `bad-system`.
    *
-   * A folder, relative to the system's module, has SQL files as Prisma, Drizzle, Flyway, dbmate,
-   * goose or golang-migrate write them. They run in the order of their versions, without down
-   * migrations. The tool's own table stays absent, so a service that checks it needs a command
-   * instead.
+   * A string names a folder, relative to the system's module. It must contain SQL files as Prisma,
+   * Drizzle, Flyway, dbmate, goose or golang-migrate write them. They run in the order of their
+   * versions, without down migrations. The tool's table of applied migrations is not created, so a
+   * service that checks that table needs a `MigrationCommand` instead.
    */
   readonly migrations?: string | MigrationCommand;
   /** SQL that runs once, before the server accepts connections. */
@@ -44,16 +44,17 @@ export interface PostgresOptions {
   /** PostgreSQL configuration parameters, such as `{ synchronous_commit: 'off' }`. */
   readonly settings?: Readonly<Record<string, string>>;
   /**
-   * The server that simulations use. By default it is the first that this machine has, and the
-   * verdict names it. If it is missing, the run fails with `no-postgres` before it starts.
+   * The server that simulations use. By default it is the first of the kinds below that this
+   * machine has, and the verdict names it. If it is missing, the run fails with `no-postgres`
+   * before it starts.
    * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in
    *   production. Each run starts a private server.
    * - `container`: the same in a container of `image`, on this machine's Docker engine.
    *
-   * `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow
-   * from the seed. So do the timeouts for statements, locks, deadlocks and idle transactions, if
-   * they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or
-   * a deadlock as `query_canceled`. Process IDs, statistics views and the literal `'now'` are real.
+   * `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow from the seed. So
+   * do the timeouts for statements, locks, deadlocks and idle transactions, if they come from
+   * `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as
+   * `query_canceled`. Process IDs, statistics views and the literal `'now'` are real.
    *
    * A crash loses no commit. So disk faults and crash points on the server are refused with the
    * UsageError `not-simulated`, and so are kills and power cuts if `settings` allow it to lose
@@ -105,7 +106,7 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`,
  * `synchronous_commit` or `full_page_writes`, it could lose data, so it is declared to survive only
- * pauses. Late writes and restarts with SIGTERM harm neither.
+ * pauses. In both cases it survives the fault `late-writes` and restarts with SIGTERM.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { migrations } = options;

@@ -1,23 +1,28 @@
-// Programs may replace the global functions.
+// Save the original functions, because programs may replace the global ones.
 const { defineProperty, deleteProperty, get, getOwnPropertyDescriptor, getPrototypeOf, set } = Reflect;
 const { create, hasOwn } = Object;
 
 /**
- * A property that simulated processes add to a built-in object, each with its own value.
+ * A property that simulated processes add to a built-in object, such as `BigInt.prototype.toJSON`.
+ * All processes share that object, but each must see only its own value.
  *
- * Adding or deleting it makes V8 discard optimized code, so doing that in each turn would slow runs
- * down severalfold. Instead an accessor stays in place, which acts for the running process. Between
- * turns the object has either that accessor or no such property.
+ * Processes run one at a time, in *turns*. Adding and deleting the property in each turn would slow
+ * runs down severalfold, because it makes V8 discard optimized code. So an accessor stays in place
+ * instead, and reads or writes the running process's value. Between turns, the object has either
+ * that accessor or no such property.
  */
 export class AddedProperty<Process> {
   readonly owner: object;
   readonly key: PropertyKey;
-  /** For each process, a sibling of `owner` with the process's version, if it has one. */
+  /**
+   * Each process's *holder*: an object with the same prototype as `owner`, which stores that
+   * process's version of the property.
+   */
   readonly #holders = new Map<Process | null, object>();
   readonly #accessor: PropertyDescriptor;
   #hasAccessor = false;
 
-  /** `running` returns null for the harness. */
+  /** `running` returns the process whose code is running, or null while the harness is running. */
   constructor(owner: object, key: PropertyKey, running: () => Process | null) {
     this.owner = owner;
     this.key = key;
@@ -39,14 +44,14 @@ export class AddedProperty<Process> {
     };
   }
 
-  /** Keeps the property in use until `release`, and returns the holder of the process. */
+  /** Registers a process as a user of the property until `release`, and returns its holder. */
   retain(process: Process | null): object {
     const holder: object = this.#holders.get(process) ?? create(getPrototypeOf(this.owner));
     this.#holders.set(process, holder);
     return holder;
   }
 
-  /** Returns whether the property is gone, because no other process uses it. */
+  /** Unregisters a process. If it was the last user, removes the property and returns true. */
   release(process: Process): boolean {
     this.#holders.delete(process);
     if (this.#holders.size > 0) {
@@ -72,7 +77,10 @@ export class AddedProperty<Process> {
     }
   }
 
-  /** Shows the property exactly as the process has defined it, until `save`. */
+  /**
+   * Replaces the accessor with the property exactly as the process defined it, until `save` is
+   * called.
+   */
   showOriginal(process: Process): void {
     this.hide();
     if (this.isDefinedBy(process)) {
@@ -80,7 +88,10 @@ export class AddedProperty<Process> {
     }
   }
 
-  /** Takes over what the process has done to the property without going through the accessor. */
+  /**
+   * Records in the process's holder any change that bypassed the accessor, such as `delete` or
+   * `Object.defineProperty`. It is called at the end of a turn.
+   */
   save(process: Process): void {
     const { owner, key } = this;
     if (!hasOwn(owner, key)) {

@@ -1,15 +1,18 @@
-// Keeps a process's changes to built-in objects, such as `BigInt.prototype.toJSON`, to itself.
+// Hides a simulated process's changes to built-in objects, such as `BigInt.prototype.toJSON`, from
+// all other processes.
 //
-// All processes share one realm, because Node's own modules create their arrays and errors in it.
-// So a process's changes are applied when its turn begins, and undone when it ends. JavaScript does
-// not report assignments, and comparing all built-in objects after each turn would cost more than
-// the turn. A turn therefore compares only:
+// All processes share one JavaScript realm, because Node's own modules create their arrays and
+// errors in it. They run one at a time: a *turn* is one event of a process, with the microtasks
+// that follow. A process's changes are applied when its turn begins, and undone when it ends.
 //
-// - the common ones, if it loads a module;
-// - those that it passes to a function such as `Object.defineProperty`;
-// - the properties that the process has changed before, or that its own source assigns by name.
+// JavaScript does not report assignments, so changes are found by comparing properties before and
+// after a turn. Comparing all built-in objects would be too slow, so only these are compared:
 //
-// A change that escapes all three is shared by all processes.
+// - the most common built-in objects, if the process loads a module in this turn;
+// - objects that the process passes to a function such as `Object.defineProperty`;
+// - properties that the process has changed before, or that its own source assigns by name.
+//
+// Any other change goes unnoticed, and is visible to all processes.
 
 import { EventEmitter } from 'node:events';
 import { ClientRequest, IncomingMessage, OutgoingMessage } from 'node:http';
@@ -17,7 +20,8 @@ import { Duplex, PassThrough, Readable, Stream, Transform, Writable } from 'node
 import { getOrCreate } from '../../base/multimap.ts';
 import { AddedProperty } from './added-property.ts';
 
-// The global functions are patched below, and programs may replace them.
+// Save the original functions, because the global ones are patched below, and programs may replace
+// them.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect;
 
 const globalObjectNames = [
@@ -31,7 +35,8 @@ const nodeClasses = [EventEmitter, Stream, Readable, Writable, Duplex, IncomingM
 
 const webClasses = [Blob, ReadableStream, WritableStream, TransformStream, TextDecoder, TextEncoder, DOMException];
 
-// These are filled by `patchReflection`, because `Date` is replaced before that.
+// The most common built-in objects, and all known ones. `patchReflection` fills both sets, because
+// they must contain the patched `Date`, which does not exist yet when this module loads.
 const commonBuiltins = new Set<object>();
 const builtins = new Set<object>();
 
@@ -52,27 +57,32 @@ interface TrackedProperty extends Property {
 
 /** The changes that are in effect, or null while the harness is running. */
 let applied: BuiltinChanges | null = null;
-/** The properties that live processes have added. Replaced ones are each process's `#tracked`. */
+/**
+ * The new properties that live processes have added. Changes to existing properties are kept in
+ * each process's `#tracked` instead.
+ */
 let addedProperties: AddedProperty<BuiltinChanges>[] = [];
 
 /** The changes of one process. Calls of `apply` and `undo` must alternate. */
 export class BuiltinChanges {
   /** The built-in objects that the process has tried to freeze or seal. */
   readonly locked = new Set<object>();
-  // Packages assign these two at any time.
+  // The existing properties that are compared after every turn. These two are always included,
+  // because packages assign them at any time.
   readonly #tracked: TrackedProperty[] = [
     { owner: Error, key: 'stackTraceLimit', shared: undefined, own: null },
     { owner: Error, key: 'prepareStackTrace', shared: undefined, own: null },
   ];
-  /** The objects that this turn compares, with the properties that they had. */
+  /** The objects to compare at the end of this turn, each with a snapshot of its properties. */
   readonly #snapshots = new Map<object, Map<PropertyKey, Descriptor>>();
   readonly #isProgram: boolean;
   #hasEnded = false;
   #isLoading = false;
 
   /**
-   * Only a program pays for hiding what others have added from the operator `in`. For the rest,
-   * such as clients and databases, those properties are merely undefined.
+   * If `isProgram` is true, properties that other processes have added are removed during this
+   * process's turns, so that even the `in` operator cannot see them. That is slow, so for clients
+   * and databases such properties merely read as undefined.
    */
   constructor({ isProgram }: { readonly isProgram: boolean }) {
     this.#isProgram = isProgram;
@@ -135,7 +145,10 @@ export class BuiltinChanges {
     }
   }
 
-  /** Makes all changes to `owner` in the rest of this turn the process's own. */
+  /**
+   * Takes a snapshot of `owner`, so that changes to it during the rest of this turn are attributed
+   * to this process.
+   */
   watch(owner: object): void {
     getOrCreate(this.#snapshots, owner, () => {
       for (const property of addedProperties.filter((each) => each.owner === owner)) {
@@ -211,7 +224,10 @@ const assignment = new RegExp(
   'g',
 );
 
-/** The properties of built-in objects that a source text seems to assign. Too many do no harm. */
+/**
+ * The properties of built-in objects that a source text seems to assign. False positives are
+ * harmless.
+ */
 export function findAssignedBuiltins(source: string): readonly Property[] {
   return [...source.matchAll(assignment)]
     .map(([, name = '', prototype, key = '']) => {
@@ -278,13 +294,16 @@ export function patchReflection(currentProcess: GetProcess): void {
   patchLocking(currentProcess);
 }
 
-/** Only a configurable property can be removed again. */
+/** Makes a descriptor configurable where possible, so that the change can be undone. */
 function undoable({ owner, key }: Property, descriptor: PropertyDescriptor): PropertyDescriptor {
   const isPermanent = getOwnPropertyDescriptor(owner, key)?.configurable === false;
   return isPermanent ? descriptor : { ...descriptor, configurable: true };
 }
 
-/** Freezing cannot be undone, so a process only believes that it has frozen a built-in object. */
+/**
+ * Makes `Object.freeze` and similar functions skip built-in objects when a simulated process calls
+ * them, because their effect cannot be undone.
+ */
 function patchLocking(currentProcess: GetProcess): void {
   for (const name of ['freeze', 'seal', 'preventExtensions'] as const) {
     const lock: (owner: object) => object = Object[name];
@@ -299,7 +318,7 @@ function patchLocking(currentProcess: GetProcess): void {
     });
   }
 
-  // A recursive freeze relies on these to end.
+  // Still report such objects as frozen, or a recursive deep freeze would never terminate.
   for (const name of ['isFrozen', 'isSealed'] as const) {
     const isLocked = Object[name];
     Object[name] = (owner: object) => isLocked(owner) || currentProcess()?.builtinChanges.locked.has(owner) === true;

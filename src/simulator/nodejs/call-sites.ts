@@ -11,13 +11,14 @@ const maxFrames = 40;
 const maxPlaceFrames = 12;
 
 /**
- * Finds the lines of the user's code that a simulated process acts for. Only processes of traced
- * runs keep one, because capturing stacks is slow.
+ * Finds the line of the user's code that caused a message, a connection or a crash in a simulated
+ * process. It is used only in traced runs, because capturing stacks is slow. A *source* is such a
+ * line. A *place* is a line that may also be in an installed package.
  *
- * The stack at a socket's write does not tell who asked for it: a pool sends a waiting query when
+ * The stack at a socket write does not show who made the request: a pool sends a waiting query when
  * another request releases its connection. The asynchronous context is wrong for the same reason.
- * So each call is announced when the program makes it, and is recognized in the traffic by its
- * text.
+ * So each database or HTTP call is *announced* when the program makes it: its source is stored
+ * under its text, such as its SQL. It is looked up when that text appears on a socket.
  */
 export class CallSites {
   /** Describes the connection whose event the process is handling, if any. */
@@ -49,8 +50,9 @@ export class CallSites {
   }
 
   /**
-   * The innermost line of a stack, also if it is in a package. It may be in a mere helper then, so
-   * the next file is named too: `pool/defer.js:7, called from pool/index.js:90`.
+   * Returns the innermost line of a stack, even if it is in a package. A line in a package may be
+   * in a mere helper, so the calling file is named too: `pool/defer.js:7, called from
+   * pool/index.js:90`.
    */
   place(frames: readonly string[]): string | undefined {
     const lines = frames.flatMap((frame) => this.source([frame]) ?? packageLineOf(frame) ?? []);
@@ -67,7 +69,7 @@ export class CallSites {
     this.#stacks.set(subject, lazyStack(this.remember, maxPlaceFrames));
   }
 
-  /** The place of the last call of `remember` for `subject`. */
+  /** Returns the place that `remember` last recorded for `subject`. */
   recall(subject: object): string | undefined {
     return this.place(parseStack(this.#stacks.get(subject)?.() ?? ''));
   }
@@ -131,8 +133,8 @@ export class CallSites {
   }
 
   /**
-   * Finds where an error ended the process. If the stack has none of the user's code, as that of a
-   * socket's error does not, the connection is named too.
+   * Finds where an error ended the process. If the stack has no frame in the user's code, which is
+   * typical of socket errors, the current connection is named too.
    */
   crashOrigin({ stack }: Error): CrashOrigin {
     const frames = parseStack(String(stack));
@@ -156,7 +158,10 @@ export function packageOf(path: string): string | undefined {
   return /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1];
 }
 
-/** Such as `pg-pool/index.js:35`. Undefined outside of the program's packages. */
+/**
+ * Returns a frame's file and line within an installed package, such as `pg-pool/index.js:35`, or
+ * undefined if it is in none of the program's packages.
+ */
 function packageLineOf(frame: string): string | undefined {
   const line = /.*\/node_modules\/(.*):\d+$/.exec(frame)?.[1];
   return line?.startsWith('raft-chaos/') ? undefined : line;
@@ -175,7 +180,10 @@ function currentFrames(): readonly string[] {
  * recognized in the traffic.
  */
 interface DriverMethod {
-  /** A package may be a fork or have an alias, so a distinctive path within it is enough. */
+  /**
+   * Matches the driver's file. Where possible it omits the package's name, because the package may
+   * be a fork or have an alias.
+   */
   readonly file: RegExp;
   readonly name: string;
   describe(argument: never): readonly [text: string, identity?: object];

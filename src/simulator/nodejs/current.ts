@@ -90,7 +90,10 @@ export function isCurrentProcess(process: object): boolean {
   return current === process;
 }
 
-/** The record of what the running program was refused. Undefined while the harness is running. */
+/**
+ * Returns the record of the unsupported features that the running program has tried to use
+ * (refusals.ts), or undefined while the harness is running.
+ */
 export function currentRefusals(): CurrentProcess['refusals'] | undefined {
   return current?.refusals;
 }
@@ -304,8 +307,8 @@ function forwardGlobal(name: string): void {
  * `node:vm`.
  */
 export function patchRealm(realm: typeof globalThis): void {
-  // A context may have been given objects of the main realm, which are patched already. Only those
-  // are instances of the main realm's `Object`.
+  // A context may have been given objects of the main realm, which are patched already. They are
+  // recognized by being instances of the main realm's `Object`.
   const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
     realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
   if (needsPatch('Math')) {
@@ -390,7 +393,7 @@ function patchBlob(): void {
   });
 }
 
-/** Node's `File` would take its default `lastModified` from the real clock. */
+/** Makes `File` take its default `lastModified` from the virtual clock instead of the real one. */
 function patchFile(): void {
   const patched = new Proxy(buffer.File, {
     construct: (real, args, newTarget) => {
@@ -409,12 +412,15 @@ function patchFile(): void {
 }
 
 /**
- * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new
- * hidden class for every property that is added to them, so its inline caches miss in all of Node's
- * HTTP code. Deleting a property other than the last one turns an object into a hash table, and
- * hash tables share their hidden class. The object keeps its properties and their order. Runs of an
- * Express service take a sixth less time this way. On Node 24 they would take a sixth more, so it
- * is not done there.
+ * Speeds up Express by switching HTTP requests and responses to V8's dictionary mode.
+ *
+ * Express changes the prototype of each request and response. Up to Node 22, V8 then creates a new
+ * hidden class for every property that is added to them, so inline caches miss throughout Node's
+ * HTTP code. Objects in dictionary mode share a hidden class. Deleting any property but the last
+ * one triggers that mode, so two dummy properties are added and deleted.
+ *
+ * Runs of an Express service take a sixth less time this way. On Node 24 they would take a sixth
+ * more, so it is not done there.
  */
 function speedUpHttpMessages(): void {
   const real = Object.setPrototypeOf;

@@ -91,7 +91,8 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
   const loadUndici = (file: string) =>
     getOrCreate(undiciFiles, file, () => {
       const exports = asPartOfNode(() => undici(file));
-      // The program knows only the proxies, and may compare `response.constructor` with them.
+      // Make `response.constructor === Response` hold. The program's `Response` is a proxy from
+      // `lazyClass`, and so are the other web classes.
       for (const [name, proxy] of webClasses) {
         if (name in exports) {
           (exports[name] as Constructor).prototype.constructor = proxy;
@@ -184,7 +185,10 @@ function lazyClass(load: () => Constructor): Constructor {
   return proxy;
 }
 
-/** Programs use `Atomics.wait` to sleep. No other thread exists that could end the wait early. */
+/**
+ * Creates an `Atomics` whose `wait` blocks in virtual time, because programs use it to sleep. No
+ * other thread exists that could end the wait early.
+ */
 function createAtomics({ machine }: SimProcess): object {
   const wait = (array: Int32Array, index: number, value: number, timeoutMs?: number): string => {
     const outcome = Atomics.wait(array, index, value, 0);

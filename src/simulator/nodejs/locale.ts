@@ -6,14 +6,14 @@ import process from 'node:process';
 type Env = Readonly<Record<string, string | undefined>>;
 
 /**
- * The zone that is in effect for simulated processes, and the host's value of TZ. Null while the
- * host's is in effect.
+ * The simulated time zone that is in effect, and the host's original value of TZ. Null while the
+ * host's own time zone is in effect.
  */
 let timeZones: { readonly simulated: string; readonly host: string | undefined } | null = null;
 
 /**
- * Switches the real process to a simulated one's time zone. This clears V8's date caches, so it is
- * not undone after each event.
+ * Switches the real process to the time zone of a simulated process. Switching is slow, because it
+ * clears V8's date caches, so it is not undone after each event.
  */
 export function useTimeZone({ TZ: simulated = 'UTC' }: Env): void {
   if (timeZones?.simulated === simulated) {
@@ -95,7 +95,10 @@ function patchLocaleArgument(
   }
 }
 
-/** The text of a date ends with the time zone's name in the host's locale, which this replaces. */
+/**
+ * Makes `toString` and `toTimeString` of dates name the time zone in the process's locale instead
+ * of the host's.
+ */
 function patchTimeZoneNames(realm: typeof globalThis, currentProcess: GetProcess): void {
   for (const name of ['toString', 'toTimeString'] as const) {
     const real = realm.Date.prototype[name];
@@ -103,7 +106,8 @@ function patchTimeZoneNames(realm: typeof globalThis, currentProcess: GetProcess
       if (currentProcess() === null) {
         return real.call(this);
       }
-      // The name cannot be formatted alone, so format it after the year, and drop that.
+      // The zone's name cannot be formatted alone, so format it with the year, and then drop the
+      // year.
       const zoneName = (): string =>
         this.toLocaleString(undefined, { timeZoneName: 'long', year: 'numeric' }).replace(/^\S+ /, '');
       return real.call(this).replace(/\(.*\)$/, () => `(${zoneName()})`);
@@ -111,7 +115,10 @@ function patchTimeZoneNames(realm: typeof globalThis, currentProcess: GetProcess
   }
 }
 
-/** Without an argument, `format` and `formatToParts` would read the real clock. */
+/**
+ * Makes `format` and `formatToParts` default to the virtual time. Without an argument they would
+ * read the real clock.
+ */
 function patchDefaultDate(realm: typeof globalThis, currentProcess: GetProcess): void {
   const { DateTimeFormat } = realm.Intl;
   // `format` is not a method, but a getter that returns a bound function.

@@ -73,7 +73,10 @@ interface ModuleInfo {
   readonly paths: readonly string[];
   /** Whether the module is part of the program's own code, and not of a package. */
   readonly isUserCode: boolean;
-  /** Found when the module first runs. */
+  /**
+   * The properties of built-in objects that the module's source assigns. They are computed when the
+   * module first runs.
+   */
   assignedBuiltins?: ReturnType<typeof findAssignedBuiltins>;
 }
 
@@ -147,8 +150,8 @@ export class ModuleLoader {
   readonly #asyncLoads = new Map<string, AsyncLoad>();
   readonly #namespaces = new WeakMap<object, object>();
   /**
-   * Hooks that a program adds here are not called, and must not reach the real `require`. They
-   * compile TypeScript, which the loader does anyway.
+   * A copy of `require.extensions`, so that a program's hooks do not reach the real `require`. The
+   * hooks are never called: they typically compile TypeScript, which this loader does anyway.
    */
   readonly #extensions = { ...createRequire(import.meta.url).extensions };
   readonly #moduleBuiltin: { _resolveFilename(id: string, parent: Partial<ProgramModule>): string };
@@ -241,8 +244,8 @@ export class ModuleLoader {
     if (importerState !== undefined) {
       importerState.waitsFor = file;
     }
-    // Loading starts only now, because the module's first import may already lead back to the
-    // importer.
+    // Start loading only after setting `waitsFor`, because the module's first import may already
+    // lead back to the importer.
     const pending = this.#asyncLoads.get(file) ?? this.#startLoading(file);
     await pending.done;
     if (importerState !== undefined) {
@@ -289,8 +292,8 @@ export class ModuleLoader {
   }
 
   /**
-   * Packages such as module-alias and tsconfig-paths resolve aliases by wrapping
-   * `Module._resolveFilename`.
+   * Resolves through `Module._resolveFilename`, which packages such as module-alias and
+   * tsconfig-paths wrap to support aliases.
    */
   #resolveThroughHooks(id: string, importer: string): string {
     return this.#moduleBuiltin._resolveFilename(id, this.#modules[importer] ?? { filename: importer, paths: [] });
@@ -406,7 +409,8 @@ export class ModuleLoader {
     }
 
     return getOrCreate(this.#namespaces, exports, () => {
-      // `export *` and `Object.keys` see only own properties.
+      // Also define the exports as own properties, because `export *` and `Object.keys` ignore
+      // inherited ones.
       const names = Object.keys(exports).map((name) => [
         name,
         { enumerable: true, get: () => Reflect.get(exports, name) },
@@ -445,7 +449,8 @@ function inTurns(load: Import): Import {
   return async (id, names) => {
     pendingCount += 1;
     if (pendingCount > 1) {
-      // A tick that a microtask schedules runs after all microtasks.
+      // Wait until the microtask queue is empty. A `nextTick` callback that is scheduled from a
+      // microtask runs only then.
       turn = turn.then(() => new Promise((resolve) => process.nextTick(resolve)));
       await turn;
     }

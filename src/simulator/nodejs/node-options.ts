@@ -7,12 +7,15 @@ export interface Preloads {
   readonly imports: readonly string[];
 }
 
-/** The preloads that run TypeScript, and the flags whose effect every simulated program has. */
+/**
+ * These preloads and flags are accepted and skipped, because the simulator already provides their
+ * effect, such as running TypeScript.
+ */
 const builtInLoader =
   /^(tsx(\/esm|\/cjs)?|ts-node\/(register|esm).*|@swc-node\/register.*|(jiti|source-map-support)\/register|esbuild-register)$/;
 const builtInFlag = /^--(enable-source-maps|no-deprecation|experimental-(strip-types|transform-types|require-module))$/;
 
-/** Parses `NODE_OPTIONS`. `unsupported` has the words that a simulation cannot honour. */
+/** Parses `NODE_OPTIONS`. `unsupported` lists the arguments that a simulation cannot honour. */
 export function parseNodeOptions(text = ''): Preloads & { readonly unsupported: readonly string[] } {
   // Split at spaces, except between double quotes.
   const words = (text.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) => word.replaceAll('"', ''));

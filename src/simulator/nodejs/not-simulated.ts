@@ -83,15 +83,17 @@ export function stubFunction(apiName: string): object {
 }
 
 /**
- * Like `throwNotSimulated`, but returns a placeholder once the run has failed because of this call.
+ * Like `throwNotSimulated`, but returns a placeholder if the same call has already stopped an
+ * earlier start of the program.
  */
 export function refuse(apiName: string): unknown {
   return currentRefusals()?.bypasses(new NotSimulatedError(apiName)) ? createPlaceholder() : throwNotSimulated(apiName);
 }
 
 /**
- * Creates a value that accepts any use and does nothing. It takes a program past an obstacle, in a
- * run that will have no verdict.
+ * Creates a value that accepts any use and does nothing. It stands in for an unsupported feature
+ * once the run is certain to end in an error. The program can then continue, so that the error also
+ * lists any other unsupported features that it needs.
  */
 export function createPlaceholder(): unknown {
   function target(): void {}

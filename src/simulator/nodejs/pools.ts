@@ -1,8 +1,9 @@
 // Finds the connections that a program took from a pool and never returned. Traffic cannot show
-// that, because a leaked connection is often closed, and only its place in the pool remains taken.
+// that, because a leaked connection is often closed, and only its slot in the pool remains taken.
 //
 // A pool is recognized by convention: an exported class named `...Pool` with a method such as
-// `acquire` that returns a promise. `pool.release(it)` or `it.release()` ends the loan.
+// `acquire` that returns a promise. A *loan* begins when that promise resolves to a connection, and
+// ends with `pool.release(connection)` or `connection.release()`.
 
 import { isPromise } from 'node:util/types';
 import type { TracedLoan } from '../tracing/stall-explainer.ts';
@@ -20,7 +21,7 @@ export interface Borrower {
 export class PoolLoans {
   readonly #process: Borrower;
   readonly #nowNs: () => number;
-  /** The line that asked for each promised connection. */
+  /** For each promise of a connection, the line of the user's code that requested it. */
   readonly #requests = new WeakMap<object, string | undefined>();
   readonly #loans = new Map<unknown, TracedLoan>();
 
@@ -29,16 +30,23 @@ export class PoolLoans {
     this.#nowNs = nowNs;
   }
 
-  /** `result` is a promise, or a cancellable request that has one. */
+  /**
+   * Records a call such as `pool.acquire()`. Its `result` is a promise, or a cancellable request
+   * with a `promise` property.
+   */
   onTake(result: unknown): void {
     const promise = isPromise(result) ? result : ownData(result, 'promise');
-    // A connection that is taken during startup is meant to be kept, as for `LISTEN`.
+    // Ignore connections that are taken during startup. They are meant to be kept, for example for
+    // `LISTEN`.
     if (isPromise(promise) && this.#process.isServing) {
       this.#requests.set(promise, this.#process.callSites?.source());
     }
   }
 
-  /** A promise is observed only once the program does so, which keeps its rejection unhandled. */
+  /**
+   * Called when the program awaits a promise. A handler is attached only now, because attaching it
+   * earlier would hide an unhandled rejection.
+   */
   onAwait(promise: Promise<unknown>): void {
     const source = this.#requests.get(promise);
     if (this.#requests.delete(promise)) {
@@ -67,7 +75,8 @@ export class PoolLoans {
       return;
     }
 
-    // Unlike a wrapper, a getter does not show in the program's stack traces.
+    // Treat any read of `release` as the end of the loan. Unlike a wrapper, a getter does not show
+    // in the program's stack traces.
     Reflect.defineProperty(connection, 'release', {
       configurable: true,
       get: () => {

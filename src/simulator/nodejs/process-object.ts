@@ -11,8 +11,8 @@ export interface ProgramStart {
   /** How many times the node has been started, including this time. */
   readonly start: number;
   /**
-   * The program's environment variables. Null for the module that defines a system, which sees the
-   * harness's variables instead.
+   * The program's environment variables. Null for the clients' process, which runs the module that
+   * defines the system, and sees the harness's variables instead.
    */
   readonly environment: Readonly<Record<string, string>> | null;
   readonly arguments: readonly string[];

@@ -12,8 +12,8 @@ const emptyDirectory: DiskImage = { kind: 'directory', list: () => [] };
  * wherever the simulation runs. Changes never reach the real disk.
  */
 export function provideProgramFiles(files: FileSystem, folder: string, home: string): void {
-  // Modules see their real paths. Outer folders come first, because a folder that is already on the
-  // disk is not filled.
+  // Also provide each folder under its real path, because modules see paths with symlinks resolved.
+  // Outer folders come first, because `provide` skips a folder that already exists.
   const ancestors = [folder, realpathSync(folder)].flatMap((path) => ancestorFolders(path).slice(0, -1).reverse());
   const packages = ancestors.map((ancestor) => join(ancestor, 'node_modules')).filter((path) => existsSync(path));
   for (const path of [...ancestors.filter(isMonorepo), folder, ...packages]) {

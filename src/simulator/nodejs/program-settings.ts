@@ -2,14 +2,15 @@ import type { HookedMachine } from '../../system/machine-hooks.ts';
 import { parseNodeOptions } from './node-options.ts';
 
 /**
- * The variables that Node.js or the C library reads when a process starts. A simulated program
- * shares its process, so they could have no effect.
+ * The variables that Node.js or the C library reads when a process starts. A simulated program runs
+ * inside the harness's process, so setting them could have no effect.
  */
 const startupVariables =
   /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
 
 /**
- * Reports each of a program's environment variables that a simulation cannot honour as an obstacle.
+ * Reports an obstacle for each environment variable that a simulation cannot honour. An *obstacle*
+ * is an unsupported feature, and ends the run with an error.
  */
 export function validateEnvironment(
   { node, obstacles }: HookedMachine,

@@ -61,8 +61,8 @@ interface CompileOptions {
 const typeScript = new TypeScriptCompiler();
 const sourceCache = new Map<string, ProgramSource>();
 /**
- * The code of each file, keyed by its kind and then by its path. A single key would have to be
- * built and hashed at each use.
+ * The compiled code, keyed first by the combination of `CompileOptions` and then by path. Two
+ * levels avoid building and hashing a combined key at each lookup.
  */
 const codeCache = new Map<number, Map<string, ProgramCode>>();
 
@@ -145,8 +145,9 @@ const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
 const lookBehindChars = 200;
 
 /**
- * Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts
- * the transpiler has done that, except for code in strings.
+ * Rewrites `import()` calls to use the simulation's module loader. `isScript` means plain CommonJS.
+ * In all other files the transpiler has already rewritten the calls, except for those in strings
+ * that are passed to `eval` or `Function`.
  */
 function rewriteDynamicImports(code: string, { isScript }: { readonly isScript: boolean }): string {
   const offsets = [...code.matchAll(possibleImport)].map(({ index }) => index);

@@ -57,7 +57,8 @@ export class Program {
     const process = createProcessObject(simProcess, { ...options, arguments: [file, ...options.arguments] });
     const timers = createTimersModule(simProcess);
     const crypto = createCryptoModule(simProcess);
-    // The loader is created below, because it needs the built-in modules, which need this.
+    // This refers to `modules` before it exists, because the loader and the built-in modules need
+    // each other.
     const requireFrom = (from: string): NodeJS.Require => modules.requireFrom(from);
     const builtin = createBuiltins(simProcess, {
       process,

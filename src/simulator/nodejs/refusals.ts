@@ -20,10 +20,13 @@ interface RefusedProcess {
 }
 
 /**
- * Tracks what the simulator has refused one process, and decides which of it is an obstacle. Many
- * packages try a feature and fall back to another, so a refusal during startup is an obstacle only
- * if the program dies of it. The node then starts again with a placeholder for it, to find the next
- * one.
+ * Tracks the *refusals* of one process: its attempts to use features that are not simulated. A
+ * refusal becomes an *obstacle*, which ends the run with an error, if the program needs the
+ * feature.
+ *
+ * Many packages try a feature and fall back to another, so a refusal during startup is an obstacle
+ * only if it makes the program exit. The node is then started again with a do-nothing placeholder
+ * for that feature, so that one run can find all obstacles.
  */
 export class Refusals {
   readonly #process: RefusedProcess;
@@ -59,8 +62,8 @@ export class Refusals {
   }
 
   /**
-   * Whether the run has already failed because of `error`, so that the program should get a
-   * placeholder instead.
+   * Whether `error` is already a known obstacle. If so, the program should get a placeholder
+   * instead of the error, so that it can reach further obstacles.
    */
   bypasses(error: NotSimulatedError): boolean {
     const { obstacles, node } = this.#process.machine;
@@ -83,8 +86,8 @@ export class Refusals {
   }
 
   /**
-   * Handles a call that is not simulated. It ends a program that serves clients, because the
-   * resulting failures would look like its bugs.
+   * Handles a call that is not simulated. If the program is already serving clients, it is
+   * terminated, because the resulting failures would look like bugs in the program.
    */
   report(error: NotSimulatedError): void {
     const { machine, isServing, isDead } = this.#process;
@@ -93,7 +96,8 @@ export class Refusals {
     }
     machine.log(error.message);
     this.note(error);
-    // No program forks just to detect its environment.
+    // A `fork` is fatal even during startup, because no program forks just to detect its
+    // environment.
     if (isServing || /^\w+\.fork /.test(error.message)) {
       this.#process.terminate(error);
     } else if (error.remedy !== undefined) {
@@ -110,8 +114,8 @@ export class Refusals {
   }
 
   /**
-   * Returns the refusal that made the program exit with `reason`, or else `reason`. Programs wrap
-   * errors, or print them and call `process.exit`.
+   * Returns the refusal that made the program exit with `reason`, or else `reason`. It searches for
+   * the refusal's text, because programs wrap errors, or print them and call `process.exit`.
    */
   explainExit(reason: Error): Error {
     if (this.#errors.size === 0 || reason instanceof NotSimulatedError) {
@@ -121,7 +125,7 @@ export class Refusals {
     const { exitCode } = reason as { readonly exitCode?: number };
     const { machine, isServing } = this.#process;
     // If a restart fails, the refusals in its output are not to blame, because the first start
-    // survived the same ones. The reason is another, such as a database that is down.
+    // survived the same ones. There must be another reason, such as a database that is down.
     if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) {
       return reason;
     }

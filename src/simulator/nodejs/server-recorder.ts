@@ -1,6 +1,10 @@
-// Fills a process's `ServerLog`. Frameworks catch a handler's error, and often hide it from the
-// client. But they log its stack trace just before or after they respond, so the two are paired.
-// A database's error is paired with a response that directly follows it, or follows its rollback.
+// Records what a process's HTTP servers do in its `ServerLog`: unanswered requests, closed ports,
+// and 5xx responses with their causes.
+//
+// Frameworks catch a handler's error, and often hide it from the client. But they log its stack
+// trace just before or after they respond, so a 5xx response is paired with a stack trace that is
+// logged at nearly the same time. It is also paired with a database error, if it directly follows
+// that error or the resulting rollback.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -15,7 +19,10 @@ import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { CallSites } from './call-sites.ts';
 import { frameStart, summarizeTrace } from './logged-error.ts';
 
-/** A few turns of the event loop: Express logs in an immediate. */
+/**
+ * How close in time a response and its cause must be. This is a few turns of the event loop,
+ * because Express logs errors from `setImmediate`.
+ */
 const pairingWindowNs = 30_000;
 const maxFrames = 20;
 
@@ -26,7 +33,10 @@ export class ServerRecorder {
   readonly #accepted = new WeakMap<object, { readonly acceptedNs: number; readonly request: string }>();
   /** The connection of each request in the log. */
   readonly #sockets = new WeakMap<object, Duplex>();
-  /** The stack traces without a response yet, and the indices of the responses without a trace. */
+  /**
+   * The logged stack traces and the 5xx responses that have not been paired yet. Responses are
+   * stored as indices into the log's `errors`.
+   */
   #traces: { readonly time: number; readonly text: string }[] = [];
   #responses: number[] = [];
   readonly #errorReaders = new WeakMap<object, PostgresErrorReader>();
@@ -40,7 +50,10 @@ export class ServerRecorder {
     this.#handles = handles;
   }
 
-  /** `transport` is the simulated socket, which with TLS is not that of the request. */
+  /**
+   * Records a new request. `transport` is the underlying simulated socket, which differs from the
+   * request's `socket` if TLS is used.
+   */
   onRequest({ method, url, socket }: IncomingMessage, response: ServerResponse, transport: Duplex): void {
     const log = this.#log;
     const accepted = { acceptedNs: log.nowNs(), request: `${method} ${url}` };
@@ -48,7 +61,7 @@ export class ServerRecorder {
     this.#sockets.set(accepted, transport);
     log.unanswered.add(accepted);
     log.describeHandles ??= describeHandles.bind(null, this.#handles, null);
-    // Unlike `finish`, this event precedes an exit that follows `end()` at once.
+    // Unlike `finish`, `prefinish` fires even if the program exits right after `response.end()`.
     response.once('prefinish', () => {
       if (!socket.destroyed) {
         log.unanswered.delete(accepted);
@@ -98,15 +111,16 @@ export class ServerRecorder {
   }
 
   /**
-   * Says how a process of a traced run ends. `exitedAt` is the place of its `process.exit`, if any.
-   * Null unless it has closed a server.
+   * Describes the process's shutdown for the trace, or returns null if it has closed no server.
+   * `exitedAt` is the line that called `process.exit`, if any.
    */
   describeShutdown(callSites: CallSites, exitedAt?: string): Omit<TracedShutdown, 'time' | 'what' | 'node'> | null {
     const { closedPorts, unanswered } = this.#log;
     if (closedPorts.size === 0) {
       return null;
     }
-    // Older requests may have been dropped before this shutdown.
+    // Look only at the latest unanswered request. Older ones may have been dropped before the
+    // shutdown.
     const last = [...unanswered].at(-1);
     const socket = last && this.#sockets.get(last);
     return {
@@ -140,7 +154,10 @@ export class ServerRecorder {
   }
 }
 
-/** Such as `2 connections to port 5432`, or with `callSites`, `1 timer from app.js:3`. */
+/**
+ * Describes what keeps the process alive, such as `2 connections to port 5432`. With `callSites`,
+ * it adds the line of code, as in `1 timer from app.js:3`.
+ */
 function describeHandles(handles: ReadonlySet<object>, callSites: CallSites | null): string[] {
   const names = [...handles].map((handle) => {
     const place = callSites?.recall(handle);

@@ -1,5 +1,5 @@
-// What libuv and Node's bootstrap do for a real process: the phases of the event loop, the thread
-// pool, the handles that keep a process alive, uncaught errors and the exit.
+// Simulates what libuv and Node's bootstrap do for a real process: the phases of the event loop,
+// the thread pool, the handles that keep a process alive, uncaught errors and the exit.
 //
 // There is no loop here. Each callback is an event of the virtual clock, and tiny delays (`turnMs`
 // and `phaseMs`) put those events in the order that Node's phases would give them.
@@ -42,7 +42,10 @@ const phaseMs = 0.001;
 
 /** The least difference between two readings of the monotonic clock. */
 const clockTickNs = 1000;
-/** Readings that get further ahead of virtual time than this are a busy wait. */
+/**
+ * If repeated clock readings get this far ahead of virtual time, the program is taken to be in a
+ * busy wait.
+ */
 const busyWaitLeadNs = 1e6;
 
 /** Node's exit status if a listener for uncaught errors throws. */
@@ -61,7 +64,10 @@ const realSetImmediate = globalThis.setImmediate;
 export interface ProgramMachine
   extends Pick<HookedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
     Partial<Pick<HookedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
-  /** Takes the origins of output if `trace` is null, because traffic is not traced. */
+  /**
+   * Records which line of code printed each line of output. It is used if `trace` is null because
+   * the node's traffic is not traced.
+   */
   readonly outputTrace?: HookedMachine['trace'];
   readonly exitAt?: HookedMachine['exitAt'];
 
@@ -258,7 +264,7 @@ export class SimProcess {
   /** Calls `action` when the event loop next reaches the given phase. */
   scheduleInPhase(phase: Phase, action: () => void): void {
     const currentIndex = phases.indexOf(this.phase);
-    // From `timers`, even a later phase is a whole turn away, because the loop polls first.
+    // From `timers`, even a later phase is a whole turn away, because the loop polls for I/O first.
     const isLaterInThisTurn = currentIndex >= phases.indexOf('sockets') && phases.indexOf(phase) > currentIndex;
     this.schedule(isLaterInThisTurn ? phaseMs : turnMs, () => {
       this.phase = phase;

@@ -141,7 +141,10 @@ async function startProgram(system: ReturnType<typeof programOf>, file: string, 
   }
 }
 
-/** A system with traces of its own gets none of its traffic, which nothing would read. */
+/**
+ * Returns the machine on which to run a program. If the system writes its own traces, the
+ * simulator's traffic trace is turned off, because nothing would read it.
+ */
 function programMachineOf({ observer }: SystemDefinition, machine: HookedMachine): HookedMachine {
   const isObserved = observer?.traceFile?.when?.(machine.cluster.options) ?? true;
   const hasOwnTraces = isObserved && (observer?.traces ?? observer?.traceFile) !== undefined;
@@ -150,7 +153,10 @@ function programMachineOf({ observer }: SystemDefinition, machine: HookedMachine
     : machine;
 }
 
-/** A program that handles `SIGTERM` is responsible for exiting. Any other ends immediately. */
+/**
+ * Delivers `SIGTERM` to the program. If the program has a listener, it is responsible for exiting.
+ * Otherwise it ends immediately.
+ */
 function forwardSigterm(machine: HookedMachine, program: Program): void {
   machine.onTerminate(() =>
     machine.clock.promise((resolve) => {
@@ -255,11 +261,15 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
     status: status && bindStatus(status, run),
     ...bindMethods({ version }, run),
   };
-  // The result is spread over the definition, so what the module lacks must stay absent.
+  // Omit undefined fields, because the result is spread over the definition and would overwrite its
+  // values.
   return Object.fromEntries(Object.entries(bound).filter(([, value]) => value !== undefined));
 }
 
-/** A status may have a function of its own, for a digest. */
+/**
+ * Runs `status` inside the simulated process, and likewise any function in its result, such as the
+ * one that computes a digest.
+ */
 function bindStatus(status: NonNullable<SystemDefinition['status']>, run: RunInProcess): typeof status {
   return (...args) => run(async () => bindMethods({ ...(await status(...args)) }, run));
 }

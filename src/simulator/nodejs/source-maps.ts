@@ -28,10 +28,7 @@ interface Position {
  */
 type Translate = (position: Position) => Position | null;
 
-/**
- * For each loaded file of the user's own code: from the code that runs to the file, and from the
- * file to what it was built from.
- */
+/** The two translations for each loaded file of the user's own code. */
 const translations = new Map<string, { readonly toFile: Translate; readonly toSource: Translate }>();
 
 /**
@@ -65,7 +62,7 @@ export function sourceLocation(location: string, project: string): string | null
   const running = { file, line: Number(line), column: Number(column) };
   const inFile = translation.toFile(running) ?? running;
   const source = translation.toSource(inFile) ?? inFile;
-  // A bundle also contains packages.
+  // A bundle's source map may point into an installed package, which is not the user's code.
   if (isInPackage(source.file)) {
     return null;
   }

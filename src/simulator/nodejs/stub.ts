@@ -16,7 +16,7 @@ const movedPort = 10_080;
 
 /**
  * Returns the machine on which to run a stub that listens on `port`, and a function that starts the
- * proxy in its process once it does.
+ * proxy. Call that function once the stub is listening.
  */
 export function prepareStub(machine: HookedMachine, port: number) {
   const stubPort = port === 80 || port === 443 ? movedPort : port;

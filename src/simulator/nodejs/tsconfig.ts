@@ -11,8 +11,8 @@ export function loadTypeScript(): typeof TypeScript {
 }
 
 /**
- * The nearest tsconfig.json above a file. Those of installed packages do not count, because what
- * they extend is rarely installed.
+ * Returns the nearest tsconfig.json above a file. Files in installed packages get none, because
+ * their configurations often extend a file that is not installed.
  */
 export function findTsconfig(file: string): string | undefined {
   if (isInPackage(file)) {
@@ -25,8 +25,8 @@ export function findTsconfig(file: string): string | undefined {
 
 /**
  * Returns the options with which a project compiles `file`. If its tsconfig.json leaves the file to
- * one of its `references`, as in Nx, they are the options of that one. Throws a UsageError if a
- * configuration is malformed, or extends a missing one.
+ * one of its `references`, as in Nx, the referenced project's options are returned. Throws a
+ * UsageError if a configuration is malformed, or extends a missing one.
  */
 export function projectOptions(file: string, system: TypeScript.System): TypeScript.CompilerOptions {
   const path = findTsconfig(file);
@@ -43,8 +43,8 @@ export function projectOptions(file: string, system: TypeScript.System): TypeScr
 }
 
 /**
- * The codes of the diagnostics for a missing or circular `extends`. Others, such as for the options
- * of another version, leave a usable result.
+ * The codes of the diagnostics for a missing or circular `extends`. Other semantic errors, such as
+ * an option from another TypeScript version, are ignored.
  */
 const extendsErrorCodes = [5083, 6053, 18000];
 /** Diagnostics with lower codes are syntax errors. */
@@ -74,8 +74,8 @@ function installedMajorVersion(tsconfig: string, system: TypeScript.System): num
 }
 
 /**
- * TypeScript 6 changed these defaults. Each affects the output: `strict`, for example, changes the
- * metadata of `string | null`.
+ * Restores the defaults that TypeScript 6 has changed. Each affects the output: `strict`, for
+ * example, changes the decorator metadata of `string | null`.
  */
 function withTypeScript5Defaults(options: TypeScript.CompilerOptions): TypeScript.CompilerOptions {
   const { ModuleKind, ScriptTarget } = loadTypeScript();

@@ -30,15 +30,17 @@ export function isTypeScript(file: string): boolean {
 
 /**
  * Compiles TypeScript as its project's tsconfig.json says, without checking types. A file is
- * compiled together with its imports, because its output depends on their types: the metadata of an
- * imported enum is `String`, for example. An instance reads each file once, and misses later edits.
+ * compiled together with its imports, because its output depends on their types: the decorator
+ * metadata of an imported enum is `String`, for example. An instance reads each file once, and
+ * misses later edits.
  */
 export class TypeScriptCompiler {
   readonly #outputs = new Map<string, Output>();
   readonly #digests = new Map<string, string | null>();
   /**
-   * Saves parsing the types of packages for each file that a program loads dynamically. It is weak,
-   * because it can take hundreds of megabytes.
+   * Caches parsed files, so that packages' type declarations are not parsed again for each file
+   * that a program loads dynamically. The reference is weak, because the cache can take hundreds of
+   * megabytes.
    */
   #parsedFiles = new WeakRef(new Map<string, TypeScript.SourceFile | undefined>());
 
@@ -87,7 +89,10 @@ export class TypeScriptCompiler {
     return Object.entries(inputs).every(([path, digest]) => this.#digest(path) === digest);
   }
 
-  /** Returns null if the path is missing. A path that ends with a slash stands for a folder. */
+  /**
+   * Returns a hash of a file's content, or null if the path is missing. A path that ends with a
+   * slash stands for a folder.
+   */
   #digest(path: string): string | null {
     return getOrCreate(this.#digests, path, () => {
       if (path.endsWith('/')) {
@@ -114,8 +119,8 @@ export class TypeScriptCompiler {
 
     const project = projectOptions(root, { ...ts.sys, readFile });
     const options = emitOptions(project, root);
-    // The compiler looks for no files in a missing folder, which a generator or an installation may
-    // create later.
+    // Record missing folders too. The compiler looks for no files in them, but a code generator or
+    // an installation may create them later.
     const directoryExists = (path: string): boolean => ts.sys.directoryExists(path) || fileExists(`${path}/`);
     const host = { ...ts.createCompilerHost(options), fileExists, directoryExists, readFile };
     const program = this.#createProgram(root, options, host);
@@ -173,7 +178,7 @@ function compilerVersion(): readonly string[] {
   return version;
 }
 
-/** The prefixes of the options that only say what to write where. */
+/** The prefixes of the compiler options that only control which files are written, and where. */
 const outputOptionPrefixes = [
   'noEmit',
   'out',
@@ -223,7 +228,10 @@ function emitOptions(project: TypeScript.CompilerOptions, file: string): TypeScr
   };
 }
 
-/** Returns undefined for a file that was imported as a package, which TypeScript does not emit. */
+/**
+ * Generates the JavaScript for one file. Returns undefined for a file that was imported as a
+ * package, which TypeScript does not emit.
+ */
 function emit(
   program: TypeScript.Program,
   source: TypeScript.SourceFile,
@@ -246,17 +254,18 @@ function emit(
 }
 
 /**
- * Without `esModuleInterop`, `import * as f` yields the module itself, which may be called. Default
- * imports still get the interop, as in tsx. Spaces replace the helper, to keep the columns.
+ * Removes the helper `__importStar`, for projects without `esModuleInterop`. There, `import * as f`
+ * must yield the module itself, so that `f()` works. Default imports keep the interop, as in tsx.
+ * The helper is replaced by spaces to preserve the columns.
  */
 function withoutImportStar(code: string): string {
   return code.replace(/__importStar(?=\(require)/g, (name) => ' '.repeat(name.length));
 }
 
 /**
- * A transformer that replaces each specifier that only `paths` or `baseUrl` resolves by a relative
- * path, as tsc-alias and Nest's CLI do. A relative specifier of a TypeScript file gets its
- * extension, because Node.js would prefer JSON or stale JavaScript of the same name.
+ * A transformer that rewrites aliases from `paths` or `baseUrl` to relative paths, as tsc-alias and
+ * Nest's CLI do. A relative specifier of a TypeScript file gets its extension, because Node.js
+ * would prefer JSON or stale JavaScript of the same name.
  */
 function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
   const ts = loadTypeScript();

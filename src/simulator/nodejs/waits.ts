@@ -1,5 +1,6 @@
 // Finds out what a program waits for at the end of a traced run. JavaScript cannot list suspended
-// functions, but each `await` makes a promise. So the stack of every unsettled promise is kept.
+// functions, but each `await` makes a promise. So the stack of every unsettled promise is kept. A
+// *handler* is all the code that runs on behalf of one incoming HTTP request.
 //
 // Nothing here may change what the program does: its history must equal that of the untraced run.
 
@@ -90,20 +91,26 @@ export class Waits {
     return handler?.isPending() ? handler.client : undefined;
   }
 
-  /** Without a handler, finds the wait of the code that no request has started. */
+  /**
+   * Finds the line at which a handler is suspended, and where the promise that it awaits was
+   * created. If `handler` is undefined, does the same for the code that runs outside any request.
+   */
   #findWait(handler: Handler | undefined): TracedWait {
     const promises = [...this.#unsettled.values()]
       .filter((promise) => promise.handler === handler)
       .slice(-maxExamined)
-      // The promise of an async function itself only tells where that function begins.
+      // Skip the promises that async functions return, whose stacks only show where the function
+      // begins.
       .filter(({ isContinuation, stack }) => isContinuation || /^ +at (new Promise|\S*withResolvers)/m.test(stack()))
       .map((promise) => ({ ...promise, frames: parseStack(promise.stack()).filter((at) => !at.startsWith('node:')) }))
       .map((promise) => ({ ...promise, source: this.#callSites.source(promise.frames) }));
 
-    // Of the calls that were suspended together, the innermost one was the first.
+    // Take the most recent suspension in the user's code. Nested async calls are suspended at the
+    // same instant, and the innermost call is suspended first.
     const own = promises.filter(({ source }) => source !== undefined);
     const innermost = own.find(({ timeNs }) => timeNs === own.at(-1)?.timeNs);
-    // A later promise may belong to a connection that was opened meanwhile.
+    // Ignore promises from after that suspension, which may belong to a connection that was opened
+    // meanwhile.
     const awaited = promises.filter(({ timeNs }) => timeNs <= (innermost?.timeNs ?? timeNs));
     const promise = this.#callSites.place(awaited.findLast(({ isContinuation }) => !isContinuation)?.frames ?? []);
     return { client: handler?.client, source: innermost?.source, promise, sinceNs: promises.at(-1)?.timeNs };

@@ -36,7 +36,7 @@ interface ChangedFile {
   isRelevant: boolean;
   /** Whether the file was opened or emptied, and not read since. */
   isUnread: boolean;
-  /** The size in bytes that the node's writes have given the file, at least. */
+  /** A lower bound on the file's size in bytes, derived from the node's writes. */
   size: number;
   /**
    * Whether the power was cut while the file had unsynced changes, and it has not been written
@@ -155,7 +155,10 @@ function groupKeyOf({ node, call, path }: TracedFileCall): string {
   return `${node} ${call} ${path}`;
 }
 
-/** Programs read until they get nothing, so an empty read matters only if it is the first. */
+/**
+ * Whether a call is not worth showing: a successful `open`, or an empty read at the end of a file.
+ * An empty first read is shown, because it means that the file is empty.
+ */
 function isRoutineRead({ call, bytes, error }: TracedFileCall, file: ChangedFile): boolean {
   return error === undefined && (call === 'open' || (bytes === 0 && !file.isUnread));
 }
@@ -167,7 +170,10 @@ function sizeAfter({ call, bytes = 0, end }: TracedFileCall, size: number): numb
   return ['empty', 'truncate', 'remove'].includes(call) ? bytes : size;
 }
 
-/** Returns a clause if the call proves that a power cut has shortened the file, or else null. */
+/**
+ * If the call proves that a power cut has shortened the file, returns a clause that describes the
+ * loss. Otherwise returns null.
+ */
 function describeLoss({ bytes, end, error }: TracedFileCall, { isAtRisk, isUnread, size }: ChangedFile): string | null {
   const isEmpty = error === 'ENOENT' || (isUnread && bytes === 0);
   const left = end ?? (isEmpty ? 0 : size);

@@ -6,13 +6,18 @@ const greeting = 'R\0\0\0\x08\0\0\0\0';
 /** The SQLSTATE of every statement that follows an error in its transaction. */
 const inFailedTransaction = '25P02';
 
-/** Follows what a program receives on one connection, for the errors of a PostgreSQL server. */
+/**
+ * Scans the data that a program receives on one connection to find a PostgreSQL server's errors.
+ */
 export class PostgresErrorReader {
   #isPostgres: boolean | undefined;
   #buffer: Buffer = Buffer.alloc(0);
   #error: DatabaseError | undefined;
 
-  /** Returns the last error, unless a statement other than a rollback has succeeded since. */
+  /**
+   * Consumes received bytes. Returns the last error, unless a statement other than a rollback has
+   * succeeded since.
+   */
   push(bytes: Uint8Array): DatabaseError | undefined {
     if (this.#isPostgres === false) {
       return undefined;

@@ -123,8 +123,9 @@ export function readColumns(row: PostgresMessage): readonly (string | null)[] {
 }
 
 /**
- * CommandComplete for a COMMIT, or for a write of some rows followed by ReadyForQuery outside a
- * transaction.
+ * Matches the two ways in which a server acknowledges a commit: CommandComplete for a COMMIT, or
+ * CommandComplete for a write of at least one row, followed by ReadyForQuery with no transaction
+ * open.
  */
 const commitPattern = /C\0{3}.(COMMIT\0|(INSERT 0|UPDATE|DELETE|MERGE) [1-9]\d*\0Z\0{3}.I)/s;
 

@@ -87,7 +87,8 @@ export class PostgresDecoder {
       }
       return true;
     }
-    // A client's piece begins with four bytes of length, and four of version or special code.
+    // Each handshake message from a client begins with a four-byte length, and then a four-byte
+    // version or special code.
     if (bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) {
       return false;
     }
@@ -146,7 +147,7 @@ export class PostgresDecoder {
 
   #emit(text: string): void {
     const line = redact(text).replaceAll(/\s+/g, ' ').trim();
-    // An ORM lists every column, which would leave no room for the table and the condition.
+    // Shorten a long column list, as ORMs write it, to leave room for the table and the condition.
     const short = line.length > maxSummaryChars ? line.replace(/^(select) [^()]{40,}? (from) /i, '$1 ... $2 ') : line;
     this.#onMessage(short.slice(0, maxSummaryChars), this.#call);
     this.#call = undefined;

@@ -1,15 +1,22 @@
-// Names the two statements whose race explains an anomaly, from the traced traffic alone. This
-// is a heuristic for reports, and never changes a verdict. The typical find is a lost update:
+// Names the two statements whose race explains an anomaly, from the traced traffic alone. This is a
+// heuristic for reports, and never changes a verdict. The typical find is a lost update:
 //
 //   n1: SELECT stock FROM items WHERE id = 7        the read
 //   n2: UPDATE items SET stock = 4 WHERE id = 7     the missed write, which commits in between
 //   n1: UPDATE items SET stock = 4 WHERE id = 7     the write that depends on the read
+//
+// Here n1's read is the *loser* of the race, and n2's write is its *rival*. A statement's `parent`
+// is the client request that the node was handling when it sent the statement. The *subject* of an
+// anomaly is the key or element that it is about, and a statement that mentions it is *relevant*.
 
 import { abbreviate } from '../../checker/verdict.ts';
 import { isWrite, mayHaveChangedData, type Transmission } from './traffic-cause.ts';
 
 const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|rollback)\b/i;
-/** A Redis command that reads or changes the value of one key. A path is not a key. */
+/**
+ * A Redis command that reads or changes the value of one key. Keys that begin with a slash are
+ * excluded, so that the HTTP request `GET /path` does not match.
+ */
 const redisCommand =
   /^(?:h?(?:m?get|getall|m?set|p?setex|del|exists|(?:in|de)cr(?:by)?)|unlink|[sz](?:add|rem|card)|s(?:ismember|members)|[lz]range|[lr]push|llen) ([^/\s]\S*)/i;
 
@@ -38,7 +45,10 @@ interface Race {
   readonly text: string;
 }
 
-/** The text calls the loser's request A, and the rival's B, because both may be on one node. */
+/**
+ * Two statements that raced. `text` calls the loser's request A and the rival's request B, because
+ * node names would be ambiguous if both ran on one node.
+ */
 interface Conflict {
   readonly loser: Statement;
   readonly rival: Statement;
@@ -68,8 +78,9 @@ export function findRace(requests: readonly Transmission[], cited: readonly Tran
     return conflicts.findLast(({ rival }) => isDeletion(rival)) ?? conflicts.at(-1);
   };
 
-  // A database may know the subject by another name, such as the ID inside a cookie. Then the
-  // rows that the anomaly's own requests have touched stand for it.
+  // A database may know the subject by another name, such as the ID inside a cookie. If no
+  // statement of the cited requests mentions the subject, fall back to races on the rows that those
+  // requests touched.
   const ofCited = accesses.filter(({ request: { parent } }) => parent !== undefined && cited.includes(parent));
   const isNamed = ofCited.some(({ request }) => request.isRelevant);
   const conflict =
@@ -88,7 +99,10 @@ function locate({ loser, rival }: Conflict): string {
   return first === second ? `A and B, both on ${first}` : `A on ${first} and B on ${second}`;
 }
 
-/** A write that undoes a deletion does more harm than one that overwrites another. */
+/**
+ * Whether a statement deletes data. Races with a deletion are reported first, because undoing a
+ * deletion does more harm than overwriting a value.
+ */
 function isDeletion({ text }: Statement): boolean {
   return /^(delete|h?del|unlink|[sz]rem) /i.test(text);
 }
@@ -112,7 +126,9 @@ function interleave({ loser, rival }: Conflict, all: readonly Statement[]): stri
   return [`A is ${name(first)}, and B is ${name(second)}:`, ...abbreviate(lines, maxInterleaved, String)];
 }
 
-/** Returns an empty list if the request was never answered. */
+/**
+ * Returns the request's statement as a one-element list, or an empty list if it was never answered.
+ */
 function toStatement(request: Transmission, later: readonly Transmission[]): readonly Statement[] {
   const { message, response } = request;
   if (response === null) {
@@ -131,7 +147,8 @@ const transactionEnd = /^(commit|end|rollback(?! to))\b/i;
 
 /** When the database confirmed the commit of a statement, or null if it did not. */
 function findCommitNs(request: Transmission, later: readonly Transmission[]): number | null {
-  // A statement is inside a transaction if its connection ends one before it begins one.
+  // The statement is inside a transaction if the next transaction command on its connection is a
+  // COMMIT or ROLLBACK rather than a BEGIN.
   const boundary = later.find(
     ({ message: { from, text } }) =>
       from === request.message.from && (transactionStart.test(text) || transactionEnd.test(text)),
@@ -212,7 +229,10 @@ function findMissedWrite(read: Statement, rivals: readonly Statement[], all: rea
   return { loser: read, rival: missed, text };
 }
 
-/** Goes by the connection if the requests are not known. */
+/**
+ * Whether two statements were sent for the same client request. If their requests are unknown,
+ * compares their connections instead.
+ */
 function isSameRequest(one: Transmission, other: Transmission): boolean {
   return one.parent && other.parent ? one.parent === other.parent : one.message.from === other.message.from;
 }

@@ -1,5 +1,5 @@
-// Removes credentials from traced HTTP messages. Their fields are known, so more names count here
-// than in free text, such as `session` and `token`.
+// Removes credentials from traced HTTP messages. These messages have named fields, so more names
+// are treated as secret than in free text, for example `session` and `token`.
 
 import { isSecret, isSecretSetting } from '../../base/secrets/names.ts';
 import { isDeclaredSecret, redact } from '../../base/secrets/secrets.ts';
@@ -50,8 +50,9 @@ function leadingJsonValue(text: string, quote: string): string {
   let depth = 0;
   let isInString = false;
   for (const { 0: token, index } of text.matchAll(/\\*"|[[\]{},]/g)) {
-    // A delimiter is `quote` after any number of escaped backslashes, each of which is twice as
-    // long as `quote`. In plain JSON, `"` and `\\"` end a string, but `\"` is part of it.
+    // Decide whether this quotation mark begins or ends a string, or is escaped. In plain JSON, `"`
+    // and `\\"` end a string, but `\"` is part of it. In general, a delimiter is `quote` after any
+    // number of escaped backslashes, and an escaped backslash is twice as long as `quote`.
     const isDelimiter = token.endsWith('"') && token.length % (2 * quote.length) === quote.length;
     if (isDelimiter) {
       isInString = !isInString;

@@ -26,7 +26,8 @@ export class RedisDecoder {
    */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): RedisDecoder | null {
     const prefix = bytes.toString('latin1', 0, maxSummaryChars);
-    // A command is an array of bulk strings. One that starts with `server` is the reply to `HELLO`.
+    // A command is an array of bulk strings. The exception is an array that starts with `server`,
+    // which is the reply to `HELLO`.
     const isClient = /^\*\d+\r\n\$\d+\r\n(?!server\r)[a-z]/i.test(prefix);
     // Any reply begins with a line whose first character gives its type.
     const isServer = /^[-+:$*%_#,][^\r\n]*\r\n/.test(prefix);
@@ -60,7 +61,10 @@ function describeReply(text: string): string {
   return text === 'OK' || text.startsWith('ERROR') ? text : `OK ${text}`;
 }
 
-/** The text by which a command is recognized: its name and the start of its first argument. */
+/**
+ * Returns the key that matches a command in the traffic to the driver call that sent it
+ * (nodejs/call-sites.ts): its name and the start of its first argument.
+ */
 export function redisCall(command: string): string {
   const [name = '', argument = ''] = command.split(/\s+/, 2);
   const [asciiPrefix] = /^[!-~]{0,40}/.exec(argument)!;
@@ -104,7 +108,7 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   }
   const parts: string[] = [];
   let offset = end;
-  // A map counts its pairs.
+  // A map's count is its number of key-value pairs.
   const partCount = kind === '%' ? 2 * Number(line) : Number(line);
   for (let remaining = partCount; remaining > 0; remaining--) {
     const part = parseValue(bytes, offset);

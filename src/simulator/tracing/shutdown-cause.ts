@@ -3,7 +3,10 @@
 
 import { formatList } from '../../checker/verdict.ts';
 
-/** A *place* is a line of code, perhaps with its caller: `db/pool.js:12, called from app.js:3`. */
+/**
+ * The trace line `shutdown`. A *place* is a line of code, perhaps with its caller: `db/pool.js:12,
+ * called from app.js:3`.
+ */
 export interface TracedShutdown {
   readonly time: number;
   readonly what: 'shutdown';

@@ -1,5 +1,9 @@
 // Says why a simulated service hangs, does not recover, or does not resume its work. The evidence
 // is its traffic, and the line `waits` with which each program's trace ends (nodejs/waits.ts).
+//
+// A *request* comes into a node from a client. A *call* goes out from a node, such as a SQL
+// statement. A *loop* is a call that the node repeats outside any request, as when it polls for
+// jobs.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -12,7 +16,7 @@ export interface TracedWaits {
   readonly time: number;
   readonly what: 'waits';
   readonly node: string;
-  /** One for each unanswered request, oldest first, and then one for all other code. */
+  /** One entry for each unanswered request, oldest first, and then one for all other code. */
   readonly waits: readonly TracedWait[];
   readonly loans: readonly TracedLoan[];
 }
@@ -33,7 +37,10 @@ export interface TracedLoan {
   readonly source: string | undefined;
 }
 
-/** A younger wait or loan may be ordinary work in progress. */
+/**
+ * How old a wait or a loan must be to count as stuck. A younger one may be ordinary work in
+ * progress.
+ */
 const minAgeNs = 3e9;
 /** A statement that is sent this often outside any request counts as a worker's loop. */
 const minRepeats = 3;
@@ -104,7 +111,10 @@ export class StallExplainer {
     return [`${subject} ${describeAwait(wait, time)}`, ...lastCall];
   }
 
-  /** Tells a dependency that still answers with errors from a node that no longer asks it. */
+  /**
+   * Explains why a node still fails requests after the faults were healed. Either a dependency
+   * still answers with errors, or the node has stopped calling its dependencies.
+   */
   #describeFailures({ node }: TracedWaits): string[] {
     const request = this.#lastAnswered.get(node);
     const healedNs = this.#focus.stall?.fromNs ?? 0;
@@ -114,7 +124,8 @@ export class StallExplainer {
 
     const subject = `${node}'s handler of ${request.message.text} fails`;
     const calls = [...this.#callsByReceiver.values()].filter(({ sender }) => sender === node);
-    // The asynchronous context is often lost in a driver, so the time has to tell too.
+    // Drivers often lose the asynchronous context, so a call may have no `parent`. Such a call is
+    // attributed to the request if it was sent while the request was being handled.
     const isForRequest = ({ parent = request, sentNs }: Transmission): boolean =>
       parent === request && request.sentNs <= sentNs && sentNs <= request.response!.sentNs;
     const error = calls.filter(isForRequest).find(isAnsweredWithError);
@@ -130,12 +141,16 @@ export class StallExplainer {
       : [`${subject}, and ${node} has sent ${formatList(silences)}: ${guess}`];
   }
 
-  /** Prefers a loop whose last call failed, and then the busiest one. */
+  /**
+   * Describes a loop that has stopped. If there are several, prefers one whose last call failed,
+   * and then the one with the most calls.
+   */
   #describeStoppedLoop({ node, time, waits }: TracedWaits): string[] {
     const healedNs = this.#focus.stall?.fromNs ?? 0;
     const [loop] = [...this.#loops.values()]
       .filter(({ count, last }) => last.sender === node && (count >= minRepeats || hasFailed(last)))
-      // A loop that still runs has made a call in the second half of the time since the faults.
+      // A loop counts as stopped if it has been silent for `minAgeNs`, and for more than half of
+      // the time since the faults were healed.
       .filter(({ last }) => time - last.message.time > Math.max(minAgeNs, last.sentNs - healedNs))
       .sort((a, b) => Number(hasFailed(b.last)) - Number(hasFailed(a.last)) || b.count - a.count);
     if (loop === undefined) {
@@ -145,7 +160,8 @@ export class StallExplainer {
     const { count, last } = loop;
     const ending = `the last of ${plural(count, 'such call')}, at ${formatElapsed(last.sentNs)}, ${describeOutcome(last)}`;
     const wait = waits.at(-1);
-    // Much code rightly waits for ever, so only a wait for this very call is told.
+    // Mention the wait only if it is on the line that made the last call, because a lot of code
+    // legitimately waits forever.
     const isStuck = wait?.source !== undefined && wait.source === last.message.source;
     return [
       `${node} stops sending ${quoteCall(last)}: ${ending}`,

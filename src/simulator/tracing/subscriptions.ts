@@ -1,5 +1,6 @@
-// A subscription ends with its connection. A program that does not renew it misses all later
-// notifications, without any error, so its caches go stale and its jobs wait.
+// Finds lost subscriptions (PostgreSQL's LISTEN, Redis's SUBSCRIBE) in traced traffic, to explain
+// anomalies. A subscription ends with its connection. A program that does not renew it misses all
+// later notifications, without any error, so its caches go stale and its jobs wait.
 
 import { formatElapsed } from '../../base/format.ts';
 import type { Cause, Transmission } from './traffic-cause.ts';
@@ -7,11 +8,17 @@ import type { Cause, Transmission } from './traffic-cause.ts';
 const subscribe = /^(?:listen|[ps]?subscribe) /i;
 const unsubscribe = /^(?:unlisten|[ps]?unsubscribe)\b/i;
 
-/** A younger loss may just not have been repaired yet. */
+/**
+ * How long a subscription must have been lost to be reported. Until then, the program may still be
+ * about to renew it.
+ */
 const minAgeNs = 3e9;
 
 export class Subscriptions {
-  /** Each node's latest subscription. Channels may have random names, so any one renews all. */
+  /**
+   * Each node's latest subscription. Channels may have random names, so any new subscription counts
+   * as renewing all earlier ones.
+   */
   readonly #byNode = new Map<string, { readonly request: Transmission; closedNs?: number }>();
 
   addRequest(request: Transmission): void {
@@ -20,13 +27,17 @@ export class Subscriptions {
     if (isSubscribing || unsubscribe.test(message.text)) {
       this.#byNode.delete(sender);
     }
-    // A handler's subscription may rightly end with its request.
+    // Ignore a subscription that was made while handling a request, because it may legitimately end
+    // with that request.
     if (isSubscribing && parent === undefined) {
       this.#byNode.set(sender, { request });
     }
   }
 
-  /** `endpoint` is the program's end of the connection, such as `n1:32768`. */
+  /**
+   * Records that a connection has closed. `endpoint` is the program's end of the connection, such
+   * as `n1:32768`.
+   */
   addClose(endpoint: string, timeNs: number): void {
     const subscription = [...this.#byNode.values()].find(({ request }) => request.message.from === endpoint);
     if (subscription !== undefined) {
@@ -34,7 +45,9 @@ export class Subscriptions {
     }
   }
 
-  /** A process that has stopped needs no subscription. */
+  /**
+   * Forgets a node's subscription when its process exits, because that does not count as a loss.
+   */
   addExit(node: string): void {
     this.#byNode.delete(node);
   }

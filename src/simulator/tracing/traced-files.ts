@@ -85,7 +85,10 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
   };
 }
 
-/** Describes calls for the trace. Most name only a descriptor, so this follows the open files. */
+/**
+ * Describes calls for the trace. Most calls name only a descriptor, so this class tracks the open
+ * files to know their paths.
+ */
 class CallDescriber {
   readonly #openFiles = new Map<unknown, OpenFile>();
 
@@ -137,7 +140,9 @@ function tracedName(name: Call['name'], file: OpenFile | undefined): TracedFileC
   return name === 'write' && file?.flags.sync === true ? 'write-sync' : name;
 }
 
-/** Follows the offset of a read or write, and returns the `end` for its trace entry. */
+/**
+ * Updates the file's offset after a read or write, and returns the value for `TracedFileCall.end`.
+ */
 function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): number | undefined {
   const end = Number(position ?? file.offset) + bytes;
   if (position === null) {
@@ -157,7 +162,7 @@ const maxRedactedBytes = 4096;
  * at the end, whether a program appends to a file or replaces it.
  */
 function previewText(data: Uint8Array): string {
-  // A secret is recognized only by its beginning, so much more is read than shown.
+  // Redact a much longer tail than is shown, because a secret is recognized only by its beginning.
   const tail = new TextDecoder().decode(data.subarray(-maxRedactedBytes));
   const text = redact(tail)
     .slice(-4 * maxPreviewChars)

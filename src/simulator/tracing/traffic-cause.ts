@@ -1,5 +1,6 @@
-// Finds the request to blame for a duplicated or lost element, such as a retry after a lost
-// response. It goes by the summaries of traffic.ts, and blames nothing if no known pattern fits.
+// Finds the request that caused an element, such as an order that a client added, to be duplicated
+// or lost. A typical cause is a retry after a lost response. It matches known patterns against the
+// message summaries from traffic.ts, and blames nothing if none fits.
 
 import type { TracedMessage } from './traffic.ts';
 
@@ -104,7 +105,10 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   return { request: last, clause: `, gets ${answer}, and does not send it again` };
 }
 
-/** Finds a request that succeeded although the database had not confirmed its handler's commit. */
+/**
+ * Finds a client request that a node answered with success, although the database had not confirmed
+ * the COMMIT for it.
+ */
 export function findUnconfirmedCommit(
   statements: readonly Transmission[],
   succeeded: readonly Transmission[],
@@ -124,7 +128,7 @@ export function findUnconfirmedCommit(
 
 export function mayHaveChangedData({ message, arrivedNs, response }: Transmission): boolean {
   const answer = response?.message.text ?? '';
-  // These commands return the new value, and not how much they have changed.
+  // Redis's INCR and DECR return the new value, so a reply of 0 does not mean that nothing changed.
   const isCounted = /^[hz]?(in|de)cr/i.test(message.text) && answer.startsWith('OK');
   return arrivedNs !== null && (isCounted || !noEffect.test(answer));
 }

@@ -32,7 +32,7 @@ type OnMessage = (text: string, call?: string, headers?: Headers) => void;
 export interface MessageOrigin {
   /** The line of the user's code. */
   readonly source?: string | undefined;
-  /** The endpoint from which the request came that the sender was handling. */
+  /** If the sender was handling a request, the endpoint of that request's client. */
   readonly client?: string | undefined;
 }
 
@@ -159,7 +159,7 @@ export class TrafficDecoder {
 
   #emit(): void {
     const text = redactMessage(`${this.#startLine} ${this.#body}`.slice(0, maxRedactedChars));
-    // Causes quote the summary inside a sentence.
+    // Put the summary on one line, because reports quote it inside a sentence.
     const line = text.replaceAll(/\s*[\r\n]\s*/g, ' ');
     this.#onMessage(line.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
   }
@@ -207,8 +207,9 @@ export function createTraceDecoder(
 }
 
 /**
- * The layer whose data a connection's trace shows. HTTPS to a stub is shown decrypted, and the hop
- * from its proxy to the stub is left out.
+ * Returns the layer at which a connection is traced, or null if it is not traced. HTTPS to a stub
+ * (a stand-in for an outside host) is traced after decryption. The local connection between the
+ * stub and its proxy is not traced.
  */
 export function tracedLayer({ local, remote }: Socket): 'tcp' | 'tls' | null {
   if (local.host === remote.host && isOutsideHost(local.host)) {

@@ -128,7 +128,7 @@ class VirtualEventLoop {
   /** Schedules more turns of Node's event loop. Null while the clock is not running. */
   #resumeLoop: (() => void) | null = null;
 
-  /** Creates a promise whose continuations run before the event after the one that settles it. */
+  /** Creates a promise. When an event settles it, its continuations run before the next event. */
   readonly promise: Clock['promise'] = (executor) =>
     new Promise((resolve, reject) => {
       executor(
@@ -184,7 +184,7 @@ class VirtualEventLoop {
   #runEvents(untilNs: number, shouldStop: () => boolean): Promise<void> {
     assert(this.#resumeLoop === null, 'the virtual clock is already running');
     return new Promise((resolve, reject) => {
-      // Turns are scheduled in batches. This is what is left of the current batch.
+      // Turns are scheduled in batches. This counts the remaining turns of the current batch.
       let scheduledTurns = 0;
       // A batch can outlive its run, and by then a later run may have set its own `#resumeLoop`.
       const isRunning = (): boolean => this.#resumeLoop === scheduleTurns;

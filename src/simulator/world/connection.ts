@@ -266,9 +266,14 @@ export class Pipe {
    * waiting for a retransmission. `dropped`: no longer sending.
    */
   #state: 'connecting' | 'flowing' | 'stalled' | 'dropped' = 'connecting';
-  /** The link's degradation when the connection was opened. */
+  /**
+   * The faults, such as delay or loss, that were degrading the link when the connection was opened.
+   */
   readonly #firstDegradation: Degradation | null;
-  /** The responses sent under `#firstDegradation`. The first few count as the handshake. */
+  /**
+   * The number of responses sent while `#firstDegradation` was in effect. The fault
+   * `reset-handshakes` treats the first few as the application's handshake.
+   */
   #responseCount = 0;
   /** When the latest segment arrives, which may be in the future. */
   #lastArrivalNs = 0;
@@ -331,8 +336,8 @@ export class Pipe {
   }
 
   /**
-   * Lets the link's faults reset the connection, if this pipe carries its responses and both
-   * directions are silent.
+   * Gives the fault `reset-idle` a chance to reset the connection. It applies only to the pipe from
+   * the server, and only if both directions are idle.
    */
   resetIfIdle(): void {
     const requests = this.receiver?.outbound;
@@ -400,7 +405,8 @@ export class Pipe {
       return null;
     }
     if (degradation !== this.#firstDegradation) {
-      // The connection is older than the fault, so its responses are not counted.
+      // The connection is older than the fault. Pass 0, so that `reset-handshakes` may hit any of
+      // its responses and force the client to reconnect.
       return degradation.sampleResetOffset(data, 0);
     }
     const earlierCount = this.#responseCount;
@@ -427,7 +433,10 @@ export class Pipe {
     return true;
   }
 
-  /** Ends the connection at the client, with RST and FIN in turn, and then resets the server. */
+  /**
+   * Breaks the connection. The server sees a reset. Clients see a reset (RST) and a graceful close
+   * (FIN) alternately, so that both are tested.
+   */
   #disconnect(): void {
     const { from, to } = this.#link;
     const { receiver } = this;

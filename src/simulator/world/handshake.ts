@@ -32,7 +32,8 @@ export interface Route {
  * host accepts or resets it, and `client.opened` sends the final segment. Unanswered attempts are
  * retried after 1 s, 2 s, 4 s and so on, by default.
  *
- * `listeners` are those of the server's host by port, or undefined if there is no such host.
+ * `listeners` maps the ports of the server's host to their listeners. It is undefined if there is
+ * no such host.
  */
 export function openConnection<End extends ConnectionEnd>(
   client: End,

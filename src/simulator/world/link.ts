@@ -42,7 +42,7 @@ export class VirtualLink {
    * The time at which a bandwidth-limited link will have finished sending everything queued so far.
    */
   queueEndNs = 0;
-  /** How many connections the `resetFaults` have ended. */
+  /** How many connections on this link have been broken by faults such as `drop-responses`. */
   disconnectCount = 0;
   readonly #conditions = new Map<string, LinkCondition>();
   /**
@@ -196,8 +196,8 @@ export class Degradation {
     if (response.length < 2 || !this.#resets('cut-responses')) {
       return null;
     }
-    // A reset right after a whole response is the only one that loses the next request, such as a
-    // COMMIT.
+    // One time in three, deliver the whole response before the reset. Only that case loses the
+    // client's next request, such as a COMMIT.
     return random.integer(1, 3) === 1 ? response.length : random.integer(1, response.length - 1);
   }
 

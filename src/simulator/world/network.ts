@@ -1,9 +1,9 @@
 // The simulated network: hosts, their addresses, and the faults on the links between them.
 //
-// A process reaches it through one of two ports. `Network` serves programs that are written for the
-// simulator, and `Sockets` (sockets.ts) serves unmodified ones. The two have separate port numbers,
-// but share the links (link.ts), the handshake (handshake.ts) and the pipes that carry data
-// (connection.ts). wire.ts decides the delay or loss of each transmission.
+// A process reaches it through one of two interfaces. `Network` serves programs that are written
+// for the simulator, and `Sockets` (sockets.ts) serves unmodified ones. The two have separate port
+// numbers, but share the links (link.ts), the handshake (handshake.ts) and the pipes that carry
+// data (connection.ts). wire.ts decides the delay or loss of each transmission.
 
 import { assert } from '../../base/assert.ts';
 import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
@@ -235,8 +235,8 @@ class Topology {
   }
 
   /**
-   * Exposes a link's idle connections to its faults, at intervals, for as long as the condition
-   * lasts.
+   * Periodically gives the fault `reset-idle` a chance to reset a link's idle connections, for as
+   * long as `condition` is active.
    */
   sweepIdle(link: VirtualLink, condition: LinkCondition): void {
     this.#clock.schedule(idleMs * 1e6, () => {
@@ -317,7 +317,10 @@ class Topology {
   }
 }
 
-/** Opens a port for `Network` connections. Closing the listener also closes those it accepted. */
+/**
+ * Opens a port for `Network` connections. Closing the listener also closes the connections that it
+ * accepted.
+ */
 function bind(
   host: Host,
   name: string,

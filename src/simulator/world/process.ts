@@ -3,7 +3,10 @@ import type { EventWrapper } from '../../base/ports/event-loop.ts';
 import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
 import { SimulatorError } from './invariant.ts';
 
-/** The name of the process whose event is being called directly, for the watchdog. */
+/**
+ * The name of the process whose event is running, so that the watchdog can say which node has
+ * blocked the thread. It is not set for events that run through `enter`.
+ */
 let running: string | undefined;
 addNodeLocator(() => running);
 

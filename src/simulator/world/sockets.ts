@@ -1,5 +1,5 @@
-// The port `Sockets`: TCP sockets as Linux shows them to a program, with backpressure, half-open
-// connections and keepalive. Bytes take this path:
+// Implements the interface `Sockets`: TCP sockets as Linux shows them to a program, with
+// backpressure, half-open connections and keepalive. Bytes take this path:
 //
 //   write() -> #unsent -> pipe (connection.ts) -> the peer's #unread -> its `received` event
 //
@@ -193,8 +193,8 @@ export class SocketEnd implements Socket, PipeEnd {
   /** Whether a notification to the program, such as for received bytes, is already scheduled. */
   #isNotifyScheduled = false;
   /**
-   * The keepalive setting, or null if it is off. A timer belongs to one such object, and ends when
-   * that is replaced.
+   * The keepalive setting, or null if it is off. Each keepalive timer remembers the setting that
+   * started it, and stops once this field holds a different object.
    */
   #keepAlive: KeepAlive | null = null;
   #receivedNs = 0;
@@ -214,7 +214,10 @@ export class SocketEnd implements Socket, PipeEnd {
     return this.#accept !== null;
   }
 
-  /** Whether the peer has forgotten the connection, and this end would have to send to learn it. */
+  /**
+   * Whether the peer has dropped the connection without this end knowing. This end finds out only
+   * if it sends something.
+   */
   get isHalfOpen(): boolean {
     const isUnaware = this.state === 'open' && !this.#hasReceivedFin && !this.outbound.isStalled;
     return isUnaware && this.#peer?.state === 'closed';
@@ -291,7 +294,8 @@ export class SocketEnd implements Socket, PipeEnd {
       return;
     }
 
-    // As in Linux, unacknowledged data is left to the retransmission timeout.
+    // As in Linux, send no probe while data is unacknowledged. The retransmission timeout covers
+    // that case.
     const canProbe = this.state === 'open' && !this.outbound.isStalled;
     const outcome = canProbe ? this.outbound.probe() : 'skipped';
 

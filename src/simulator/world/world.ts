@@ -55,8 +55,9 @@ export interface MemoryHost {
    */
   crash(): void;
   /**
-   * Cuts the power, whether or not a process is running. Some or all unsynced writes are lost.
-   * Peers are not notified, and messages to the host are lost until the next `start`.
+   * Cuts the power, whether or not a process is running. Some or all unsynced writes are lost (see
+   * `MemoryDisk.powerLoss` for the arguments). Peers are not notified, and messages to the host are
+   * lost until the next `start`.
    */
   powerLoss(extent?: UnsyncedLoss, uncountedPath?: string): void;
   /** Stops the process until `resume` is called, like SIGSTOP. */

@@ -21,11 +21,11 @@ export interface Migration {
 }
 
 /**
- * The project's own migration command. It runs on this machine, against a temporary server that is
- * installed or in a container. No other dependency is running. Every run of either backend starts
- * from a dump of the result, which is cached until the variables or a file of the project change.
- * Times and random values in that dump are real, so a history that shows them replays only with the
- * same cache.
+ * The tested project's own migration command. It runs on this machine, against a temporary server
+ * that is installed or in a container. No other dependency is running. Every run of either backend
+ * starts from a dump of the result, which is cached until the variables or a file of the project
+ * change. Times and random values in that dump are real, so a run whose history contains them can
+ * be replayed exactly only with the same cached dump.
  */
 export interface MigrationCommand {
   /** A shell command, such as `prisma migrate deploy` or `npm run migrate && npm run seed`. */
@@ -36,7 +36,8 @@ export interface MigrationCommand {
    * Variables that override the system's `environment`. The temporary server is reached through
    * `DATABASE_URL`, `PGHOST` and `PGPORT`, and through every PostgreSQL URL in a variable or a
    * `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP
-   * connections fail. Where Linux allows namespaces, so do those of any program (SECURITY.md).
+   * connections fail. Where Linux allows namespaces, other connections fail for programs in any
+   * language (SECURITY.md).
    */
   readonly environment?: Readonly<Record<string, string>>;
 }

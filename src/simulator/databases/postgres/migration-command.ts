@@ -96,7 +96,7 @@ export async function dumpMigrated(
   }
 }
 
-/** The file of a dump is named after the hash of the project. */
+/** `source` is the path of the dump's file, whose name is the hash of the project's files. */
 function toMigration(source: string, sql: string): Migration {
   const data = createHash('sha256').update(sql).digest('hex');
   return { source, sql, digests: { project: basename(source, '.sql'), data } };
@@ -117,7 +117,8 @@ async function awaitLock(folder: string): Promise<DirectoryLock> {
 
 const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock', 'node_modules/.package-lock.json'];
 /**
- * Packages, logs, documents, and hidden files other than the likes of `.env` and `.sequelizerc`.
+ * The names that the project's hash leaves out: packages, logs, documents, and hidden files, except
+ * for configuration such as `.env` and `.sequelizerc`.
  */
 const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))$/;
 /** The folder of a run is named after the time of its start. */
@@ -126,8 +127,8 @@ const runFolderName = /^\d{8}T\d{6}\.\d{3}Z/;
 const maxHashedBytes = 10e6;
 
 /**
- * Hashes the files that a command may read: all below the lock file, which stands for the installed
- * packages.
+ * Hashes the files that a migration command may read: everything in the nearest folder that has a
+ * lock file. Installed packages are skipped, because the lock file identifies them.
  */
 function hashProject(cwd: string): string {
   const hasLockFile = (folder: string): boolean => lockFiles.some((name) => existsSync(join(folder, name)));
@@ -136,8 +137,8 @@ function hashProject(cwd: string): string {
 }
 
 /**
- * Follows symbolic links. `visited` has the real paths of the folders so far, because links may
- * form a cycle.
+ * Adds a folder's files to the hash, following symbolic links. `visited` has the real paths of the
+ * folders seen so far, because links may form a cycle.
  */
 function hashFolder(root: string, folder: string, hash: Hash, visited = new Set<string>()): Hash {
   const realPath = realpathSync(folder);
@@ -147,7 +148,7 @@ function hashFolder(root: string, folder: string, hash: Hash, visited = new Set<
   visited.add(realPath);
 
   const names = readdirSync(folder).filter((name) => !ignoredName.test(name));
-  // A folder with this name holds the harness's results, unless it is part of the source.
+  // Skip `runs`, where the harness stores its results, unless the folder contains source files.
   if (basename(folder) === 'runs' && !names.some((name) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) {
     return hash;
   }
@@ -158,7 +159,7 @@ function hashFolder(root: string, folder: string, hash: Hash, visited = new Set<
       continue;
     }
     const stats = statSync(path);
-    // The link `latest` points to a run's folder.
+    // Skip the folders of stored runs. Testing the real path also catches the symlink `latest`.
     if (stats.isDirectory() && !runFolderName.test(basename(realpathSync(path)))) {
       hashFolder(root, path, hash, visited);
     }
@@ -172,7 +173,8 @@ function hashFolder(root: string, folder: string, hash: Hash, visited = new Set<
 }
 
 /**
- * A project may contain files of other users, such as the volume of a database in docker-compose.
+ * Whether this user may read the file. A project may contain files of other users, such as the
+ * volume of a database in docker-compose.
  */
 function isReadable(path: string): boolean {
   try {
@@ -198,8 +200,8 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   const { port } = proxy.address() as AddressInfo;
 
   const env = commandEnvironment(job, port);
-  // The standard input closes when the command or this process ends. The first line then kills
-  // whatever the command has left running.
+  // The standard input closes when the command or this process ends. The script's first line then
+  // kills whatever the command has left running.
   const script = `exec 3<&0 </dev/null 2>&1; (read _ <&3; kill -KILL 0) >/dev/null 2>&1 &\n${job.command}`;
   const [program, args] = inPrivateNetwork(script, socketPath, port);
   const child = spawn(program, args, { cwd: job.cwd, env, detached: true, timeout: timeoutMs });
@@ -251,7 +253,7 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
 
   return {
     ...env,
-    // libpq prefers these two to PGHOST.
+    // Unset these two variables, because libpq prefers them to PGHOST.
     PGHOSTADDR: undefined,
     PGSERVICE: undefined,
     PGHOST: '127.0.0.1',

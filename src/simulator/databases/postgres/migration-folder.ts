@@ -45,7 +45,10 @@ export function readMigrations(folder: string): readonly Migration[] {
   });
 }
 
-/** Drizzle applies only the files that its journal lists. */
+/**
+ * Returns the files that Drizzle's journal lists, which are the only ones that Drizzle applies.
+ * Returns null if the folder has no journal.
+ */
 function journalOf(folder: string): readonly string[] | null {
   const journal = join(folder, 'meta', '_journal.json');
   if (!existsSync(journal)) {
@@ -61,7 +64,8 @@ function listByVersion(folder: string): readonly string[] {
   if (code !== undefined) {
     throw migrationError(join(folder, code), 'it is not SQL', useCommand);
   }
-  // A name may end in "down" by chance, so that suffix counts only beside the same name with "up".
+  // A name may end in "down" by chance. So `x_down.sql` counts as a down migration only if
+  // `x_up.sql` exists too.
   const isPairedDown = (file: string) =>
     /[-_]down\.sql$/.test(file) && all.includes(file.replace(/down\.sql$/, 'up.sql'));
   return all

@@ -3,13 +3,16 @@
 
 import { spawnSync } from 'node:child_process';
 
-/** The second line hides the Unix sockets of this machine's own PostgreSQL servers. */
+/**
+ * A script that prepares the namespaces. It brings up the loopback interface, and hides the Unix
+ * sockets of this machine's own PostgreSQL servers.
+ */
 const setUp = `PATH=$PATH:/usr/sbin:/sbin ip link set lo up || exit
 [ ! -d /run/postgresql ] || mount -n -t tmpfs none /run/postgresql || exit`;
 
 /**
- * Forwards a port and PostgreSQL's default port to a Unix socket. It replaces its standard output
- * once it listens, which the shell waits for.
+ * A Node.js script that forwards the given port and PostgreSQL's default port to a Unix socket.
+ * Once it listens, it closes its standard output, which tells the waiting shell to go on.
  */
 const forwarder = `const [path, port] = process.argv.slice(1);
 const forward = (socket) => stream.pipeline(socket, net.connect(path), socket, () => {});
@@ -18,12 +21,14 @@ fs.closeSync(1);
 fs.openSync('/dev/null', 'w');`;
 
 /**
- * Returns the program and arguments that run a shell script, for which the loopback `port` leads
- * to `socketPath`. The caller must kill its process group afterwards. If this machine allows no
- * namespaces, the script runs on the real network, so the caller must listen on `port` too.
+ * Returns the program and arguments that run a shell script in a private network, where connections
+ * to the loopback `port` are forwarded to `socketPath`. The caller must kill the script's process
+ * group afterwards. If this machine allows no namespaces, the script runs on the real network, so
+ * the caller must listen on `port` too.
  */
 export function inPrivateNetwork(script: string, socketPath: string, port: number): [string, string[]] {
-  // In a user namespace, root would lose its access to the files of other users.
+  // Ordinary users need a user namespace. Root gets none, because it would lose its access to other
+  // users' files there.
   const userFlags = process.getuid?.() === 0 ? [] : ['--map-root-user'];
   const shell = [...userFlags, '--net', '--mount', '/bin/sh', '-c'];
   if (spawnSync('unshare', [...shell, setUp]).status !== 0) {

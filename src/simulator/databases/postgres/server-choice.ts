@@ -96,8 +96,9 @@ export function choosePostgresServer(
     });
   }
 
-  // The server has its files on the real disk, so a simulated crash loses nothing. That is right
-  // only for a plain kill or power cut, and only if the server syncs every commit.
+  // Refuse faults that need a simulated disk. The server's files are on the real disk, so a
+  // simulated crash loses nothing. That is realistic only for a plain kill or power cut, and only
+  // if the server syncs every commit.
   for (const fault of faults) {
     const isCrashPoint = fault.name === 'power' && 'call' in fault.options;
     const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name) && fault.options['signal'] !== 'term';

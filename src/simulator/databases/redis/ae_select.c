@@ -1,6 +1,6 @@
 /* The event loop's view of the simulated sockets. This file replaces Redis's own of the same name. */
 
-/* The events that are ready now, of those in `mask`. */
+/* Returns those events in `mask` for which the descriptor is ready now. */
 int __attribute__((import_module("machine"), import_name("ready"))) ready(int fd, int mask);
 
 /* The time until the next timer. The loop does not sleep, because the simulation calls it again at that time. */

@@ -26,8 +26,8 @@ const run = promisify(execFile);
 const excludedSources = ['anet', 'bio', 'memtest', 'sentinel', 'setcpuaffinity', 'setproctitle'];
 
 /**
- * The changes in Redis's own files: a fork says what it is for, the simulation runs the event loop,
- * and the time zone is UTC where the C library does not know it.
+ * Patches for Redis's own files. They replace `fork` with a call that passes the child's purpose,
+ * remove the main loop (the simulation runs it instead), and default the time zone to UTC.
  */
 const sourcePatches = [
   ['src/server.c', 'if ((childpid = fork()) == 0) {', 'if ((childpid = start_child(purpose)) == 0) {'],

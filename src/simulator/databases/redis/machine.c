@@ -15,22 +15,27 @@ int IMPORT(accept_from)(int listener);
 int IMPORT(address_of)(int fd, int isOwn, char *host, size_t hostLength);
 void IMPORT(sync_later)(int job, int fd);
 
-/* In ae_select.c */
+/* This variable is defined in ae_select.c. */
 extern int aeSleepMicroseconds;
 
-/* One turn of the event loop: until nothing is left to do now. Returns the microseconds until the next timer. */
+/*
+ * Runs the event loop until no more work is ready. Returns the microseconds until the next timer.
+ */
 int EXPORT(turn)(void) {
     while (aeProcessEvents(server.el, AE_ALL_EVENTS | AE_CALL_BEFORE_SLEEP | AE_CALL_AFTER_SLEEP) > 0) continue;
     return aeSleepMicroseconds;
 }
 
-/* Redis's handler of SIGTERM, but for a message that it prints. */
+/* Does the same as Redis's SIGTERM handler, except that it logs no message. */
 void EXPORT(terminate)(void) {
     server.last_sig_received = SIGTERM;
     server.shutdown_asap = 1;
 }
 
-/* What a child process of Redis does after its fork. It has a copy of the memory. */
+/*
+ * Does the work of a forked child: saves a snapshot, or rewrites the append-only file. It runs in a
+ * second instance, with a copy of the parent's memory.
+ */
 void EXPORT(run_child)(int purpose) {
     server.in_fork_child = purpose;
     if (purpose == CHILD_TYPE_RDB) exitFromChild(rdbSave(SLAVE_REQ_NONE, server.rdb_filename, NULL) == C_OK ? 0 : 1);

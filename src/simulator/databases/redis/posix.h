@@ -1,6 +1,7 @@
 /*
- * What Redis uses of POSIX, and the C library of WASI does not have. Functions without a body here are in process.ts, and most of them do
- * nothing there: signals, threads and limits do not exist on a simulated machine.
+ * Declares the parts of POSIX that Redis uses and WASI's C library lacks. Functions without a body
+ * here are implemented in process.ts. Most of them do nothing, because a simulated machine has no
+ * signals, threads or resource limits.
  */
 #ifndef POSIX_H
 #define POSIX_H
@@ -14,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The headers of the C library have these declarations for other systems. */
+/* The C library hides some declarations of these headers on WASI. The macros make them visible. */
 #define __DEFINED_struct_timeval
 #define __DEFINED_struct_timespec
 #define __DEFINED_struct_iovec
@@ -46,8 +47,9 @@ pid_t waitpid(pid_t, int *, int);
 pid_t start_child(int purpose);
 
 /*
- * WebAssembly has no jumps out of functions, but exceptions of JavaScript. Lua is the only user. It writes `if (setjmp(b) == 0) { f(L, ud); }`, so
- * this macro calls `f`, and the body never runs.
+ * WebAssembly cannot jump out of functions, so `longjmp` throws a JavaScript exception, which
+ * `call_until_jump` catches. Only Lua uses this, as `if (setjmp(b) == 0) { f(L, ud); }`. So the
+ * macro calls `f` itself, and evaluates to 1 to skip the body.
  */
 typedef int jmp_buf[1];
 #define setjmp(buffer) (call_until_jump((void *)f, L, ud), 1)

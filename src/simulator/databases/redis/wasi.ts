@@ -279,8 +279,8 @@ export class Wasi {
       exclusive: (openFlags & flags.exclusive) !== 0,
       truncate: (openFlags & flags.truncate) !== 0,
       sync: (mode & flags.sync) !== 0,
-      // Redis relies on the usual file systems: it loads a log whose end is missing, but refuses to
-      // start if the log has a gap.
+      // Appends must reach the disk in order, as on common file systems. Redis relies on that: it
+      // loads a log whose end is missing, but refuses to start if the log has a gap.
       orderedWrites: appends,
     });
 

@@ -68,7 +68,8 @@ class Builtins {
   readonly #deps: BuiltinDeps;
   readonly #factories: Factories;
   readonly #modules = new Map<string, unknown>();
-  // Other modules build on more of `net` and `tls` than those export to the program.
+  // These two are cached separately, because modules such as `http` need their internals as well as
+  // their exports.
   #cachedNet: SimNet | null = null;
   #cachedTls: SimTls | null = null;
 

@@ -1,6 +1,8 @@
-// No child process really runs in a simulation. A command is either a probe, such as
-// `git --version`, whose failure the caller can live with, or work, which the caller needs. Work
-// ends the run. A probe fails in one of the two ways that it would on a bare machine:
+// No child process really runs in a simulation. Each command is classified as one of two kinds. A
+// *probe*, such as `git --version`, only inspects the machine, so the caller can cope with its
+// failure. Anything else is *work*, which the caller needs, so it ends the run with an error.
+//
+// A probe fails as it would on a machine without that program, in one of two ways:
 //
 // - The executable is missing, and Node reports ENOENT.
 // - A shell starts, prints that it cannot find the program, and exits with status 127.
@@ -45,9 +47,9 @@ interface Command {
 }
 
 /**
- * Creates `node:child_process` for a machine that has no other programs. A probe, such as
- * `git --version`, fails as it would there, and the verdict lists it. So do the programs in
- * `optional`. Any other command ends the run, even if the caller would handle its failure.
+ * Creates `node:child_process` for a machine that has no other programs. A probe, such as `git
+ * --version`, fails as it would there, and the verdict lists it. The programs in `optional` are
+ * treated as probes. Any other command ends the run, even if the caller would handle its failure.
  */
 export function createChildProcessModule(simProcess: SimProcess, optional: readonly string[]): ModuleExports {
   const { refusals, machine } = simProcess;
@@ -89,7 +91,7 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
   return stubModule('child_process', childProcess, [], overrides);
 }
 
-/** Tells work, which a program needs, from probes, which may fail. */
+/** Classifies commands as work or as probes. */
 class CommandClassifier {
   readonly #optional: readonly string[];
   /** The number of calls while clients were served, by program and call site. */
@@ -99,7 +101,10 @@ class CommandClassifier {
     this.#optional = optional;
   }
 
-  /** Names only the program, because its arguments may hold credentials. */
+  /**
+   * Counts a call, and decides whether it is work. The result names only the program, because its
+   * arguments may hold credentials.
+   */
   countAndClassify({ line }: Command, site: string, { isServing }: SimProcess): { program: string; isWork: boolean } {
     const workingProgram = findWorkingProgram(line, this.#optional);
     const firstWord = /[\w./-]+/.exec(line)?.[0] ?? '';
@@ -129,8 +134,8 @@ function parseCommand(functionName: string, [first, ...rest]: readonly unknown[]
     return { line, file: String(first), args, shellError: null, options, callback };
   }
   const file = typeof shell === 'string' ? shell : '/bin/sh';
-  // Only a shell could evaluate more than a simple command. So the shell is missing then, as in a
-  // distroless image.
+  // The outcome of anything but a simple command cannot be predicted without a real shell. In that
+  // case, pretend that the shell itself is missing, as in a distroless image.
   const program = simpleCommand.exec(line)?.groups?.['program'];
   const shellError = program !== undefined && file === '/bin/sh' ? `${file}: 1: ${program}: not found\n` : null;
   return { line, file, args: ['-c', line], shellError, options, callback };

@@ -51,7 +51,9 @@ function createRandomFunctions(simProcess: SimProcess) {
   };
 }
 
-/** Replaces the functions that Node runs on its thread pool, by way of their synchronous twins. */
+/**
+ * Reimplements the functions that Node runs on its thread pool, using their synchronous variants.
+ */
 function createThreadPoolFunctions(simProcess: SimProcess): ModuleExports {
   const functions: ModuleExports = {
     sign: syncOrCallback(simProcess, crypto.sign),

@@ -29,9 +29,10 @@ export function createDiagnosticsChannelModule(simProcess: SimProcess): ModuleEx
 }
 
 /**
- * Creates a real channel that nobody else can look up. Node's own code, such as its HTTP server,
- * publishes on the shared channel of that name, whose messages are forwarded during the process's
- * turns. That begins with the first subscription, because Node skips channels without one.
+ * Creates a channel that is private to one process. Node's own code, such as its HTTP server,
+ * publishes on the global channel of the same name. Its messages are forwarded to the private
+ * channel whenever this process is the one running. Forwarding starts only with the first
+ * subscription, so that Node can still skip channels without subscribers.
  */
 function createChannel(simProcess: SimProcess, name: Name): Channel {
   const shared = diagnostics.channel(name);
@@ -49,7 +50,8 @@ function createChannel(simProcess: SimProcess, name: Name): Channel {
       shared.subscribe(forward);
       simProcess.machine.eventLoop.onEnd(() => shared.unsubscribe(forward));
     }
-    // Node changes the prototype of a channel when it gets a subscriber.
+    // Look up the method on each call, because Node changes a channel's prototype when it gets a
+    // subscriber.
     (Object.getPrototypeOf(own) as Channel).subscribe.call(own, subscriber);
   };
   return Object.assign(own, { name, subscribe });

@@ -62,7 +62,10 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports {
   });
 }
 
-/** Returns undefined, and adds a warning to the run, if the simulation has no such host. */
+/**
+ * Resolves a host name to an IP address. Returns undefined, and adds a warning to the run, if the
+ * simulation has no such host.
+ */
 function findAddress({ addresses, machine }: SimProcess, name: string): string | undefined {
   if (name === 'localhost' || name === '') {
     return '127.0.0.1';
@@ -112,7 +115,10 @@ function createLookup(simProcess: SimProcess) {
   return { lookup, lookupPromise };
 }
 
-/** Simulated machines have no /etc/services, so the name of a service is its port. */
+/**
+ * Creates `lookupService`. Simulated machines have no /etc/services, so it reports the port number
+ * as the service's name.
+ */
 function createLookupService(simProcess: SimProcess) {
   function lookupService(address: string, port: number, callback: Done): void {
     // Let Node throw its usual error. Without a callback it asks no name server.

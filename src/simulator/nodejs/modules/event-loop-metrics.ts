@@ -1,5 +1,7 @@
-// Computation takes no virtual time, so a simulated event loop is always idle. Load shedders read
-// these metrics, and some take an empty histogram for a loop that is blocked.
+// Simulates the event loop metrics of `node:perf_hooks`. Load-shedding middleware reads them, and
+// may treat an empty histogram as a sign that the loop is blocked.
+
+// Reports an event loop that is always idle, because computation takes no virtual time.
 
 import { createHistogram, type EventLoopUtilization } from 'node:perf_hooks';
 import type { Clock } from '../../../base/ports/clock.ts';
@@ -14,8 +16,9 @@ export function eventLoopUtilization(
 }
 
 /**
- * Node.js records the time between the ticks of a timer, which in an idle loop is `resolution`.
- * Here, each access adds the samples that are due, because a timer would slow down long waits.
+ * Returns a histogram of event loop delays. Node.js samples the time between the ticks of a timer,
+ * which in an idle loop equals `resolution`. A timer would slow down the simulation of long waits,
+ * so here the missing samples are added whenever the histogram is accessed.
  */
 export function monitorEventLoopDelay(clock: Clock, { resolution = 10 } = {}): object {
   if (!Number.isInteger(resolution) || resolution < 1) {

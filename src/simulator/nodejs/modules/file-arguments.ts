@@ -53,7 +53,7 @@ export function toOpenFlags(flags: string | number, mode: Mode): OpenFlags {
   };
 }
 
-/** Each may be followed by `+`. */
+/** The flag strings that `fs.open` accepts. Each may be followed by `+`. */
 const validFlags = ['r', 'rs', 'sr', 'w', 'wx', 'xw', 'a', 'ax', 'xa', 'as', 'sa'];
 
 /** Converts flags such as `wx` or `r+` to the bits of `open(2)`. */

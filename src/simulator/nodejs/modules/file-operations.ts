@@ -287,7 +287,10 @@ function* mkdir(
   return undefined;
 }
 
-/** Returns the first directory that it had to create, if any. Errors name `request.path`. */
+/**
+ * Creates a directory and its missing parents. Returns the first directory that it had to create,
+ * if any. Errors name `request.path`.
+ */
 function* makeWithParents(
   directory: string,
   request: { readonly path: string; readonly mode: number },

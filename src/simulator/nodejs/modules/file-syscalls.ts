@@ -61,7 +61,8 @@ export class PathResolver {
   /** Returns the `path` to show in errors, and the `absolutePath` to use in system calls. */
   resolve(pathArg: unknown): { readonly path: string; readonly absolutePath: string } {
     const path = validatePath(pathArg);
-    // An empty path must not resolve to the working directory. The disk rejects `..` as a bad path.
+    // An empty path must not resolve to the working directory. Pass `..` instead, which the
+    // simulated disk rejects as a bad path.
     return { path, absolutePath: path === '' ? '..' : resolve(this.#cwd(), path) };
   }
 

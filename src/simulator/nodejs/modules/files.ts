@@ -110,8 +110,8 @@ function addOperations({ operations, overrides, promises, runSync, runAsync, per
 }
 
 /**
- * Makes `util.promisify(fs.read)` and its kin resolve to an object, such as
- * `{ bytesRead, buffer }`.
+ * Makes `util.promisify(fs.read)` and the other `bufferFunctions` resolve to an object, such as `{
+ * bytesRead, buffer }`.
  */
 function addPromisifiedIo({ overrides, perform }: FsDraft): void {
   for (const name of bufferFunctions) {

@@ -47,8 +47,8 @@ export class HostAddresses {
    * unknown.
    */
   addressOf(name: string): string | undefined {
-    // A node's `host` in the plan comes first, because it may be the name of another node, which
-    // had that address before.
+    // Match the nodes' `host` fields before their names. After an address change, a node's `host`
+    // may equal the name of the node that had that address before.
     const node = this.#nodes.find(({ host }) => host === name);
     return this.#addresses.get(this.#hostOf(node?.name ?? name));
   }

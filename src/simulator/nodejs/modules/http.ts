@@ -174,10 +174,11 @@ function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, 
   if (peer === undefined) {
     return;
   }
-  // A stream of events never ends, and a client that has left needs no response.
+  // The request does not count as hung if its response is a stream, such as server-sent events,
+  // which may never end. Nor does it if the client has disconnected.
   const isStream = () => socket.bytesWritten > bytesWritten && !response.hasHeader('content-length');
   const isPending = () => !response.writableEnded && socket.writable && !isStream();
-  // A query may contain credentials.
+  // Leave out the query string, which may contain credentials.
   machine.watchRequest?.(peer.host, `${method} ${url?.split('?')[0]}`, isPending);
   waits?.enterHandler({ client: `${peer.host}:${peer.port}`, isPending });
 }
@@ -189,7 +190,7 @@ function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, 
  * listener.
  */
 class SimIncomingMessage extends http.IncomingMessage {
-  /** False from a chunk of the body until the next tick. */
+  /** This is false after a chunk of the body has been pushed, until the next tick. */
   #canPushNow = true;
 
   override push(chunk: unknown, encoding?: BufferEncoding): boolean {

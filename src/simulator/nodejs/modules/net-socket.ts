@@ -150,7 +150,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return this.#localInfo ?? {};
   }
 
-  /** The peer on the simulated network. Unlike `remoteAddress`, reading it changes nothing. */
+  /**
+   * The peer on the simulated network. Unlike `remoteAddress`, reading it does not fill the cache
+   * `#remote`, which the program could notice.
+   */
   get simulatedPeer(): KernelSocket['remote'] | undefined {
     return this.#handle?.remote;
   }
@@ -173,7 +176,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return this.#local;
   }
 
-  /** The network has only IPv4, whose addresses a server on `::` sees in their mapped form. */
+  /**
+   * The simulated network has only IPv4. A server that listens on `::` sees IPv4-mapped IPv6
+   * addresses.
+   */
   #addressInfo(ipv4: string, port: number): AddressInfo {
     return { address: this.#family === 'IPv6' ? `::ffff:${ipv4}` : ipv4, family: this.#family, port };
   }
@@ -183,8 +189,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   setKeepAlive(isEnabled?: boolean, initialDelayMs = 0): this {
-    // Node passes whole seconds. With none, an open socket keeps its previous delay, and a
-    // connecting one gets libuv's 60 s.
+    // Node rounds the delay down to whole seconds. If that gives zero, an open socket keeps its
+    // previous delay, and a connecting one gets libuv's 60 s.
     if (initialDelayMs >= 1000) {
       this.#keepAliveIdleMs = Math.floor(initialDelayMs / 1000) * 1000;
     } else if (this.connecting) {
@@ -269,7 +275,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     }
 
     lookup(name, { all: false }, (error, resolved, family) => {
-      // A program's own `lookup` may return a list even so.
+      // A program's own `lookup` may return a list despite `all: false`.
       const firstOfList = Array.isArray(resolved) ? (resolved[0] as AddressInfo | undefined) : undefined;
       const address = firstOfList?.address ?? (resolved as string);
       this.emit('lookup', error, address, family, name);
@@ -494,7 +500,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (!machine.trace || this.#handle === null) {
       return;
     }
-    // After `end`, a stream destroys itself, and the stack has none of the program's code.
+    // Record where the program closed the socket, unless it called `end` earlier. In that case the
+    // stream destroys itself, and the stack has none of the program's code.
     if (!this.writableEnded) {
       callSites?.remember(this);
     }

@@ -39,7 +39,8 @@ export function createNetModule(
     activeSocket: null,
   };
 
-  // A program constructs these classes with Node's arguments only, so each process has subclasses.
+  // These subclasses supply the process's `host`, because a program passes only Node's usual
+  // arguments.
   class Socket extends SimSocket {
     constructor(options?: SocketOptions) {
       super(host, options);

@@ -1,3 +1,7 @@
+// Decides whether a shell command is a *probe*: a command such as `git --version`, which only
+// inspects the machine. A simulation runs no child processes. It lets a probe fail as if the
+// program were missing, whereas any other command ends the run (child-process.ts).
+
 import { basename } from 'node:path';
 
 /** Commands that only ask about the machine, its programs or the checkout. */
@@ -17,8 +21,10 @@ const filterPattern = /^(true|:|echo|head|tail|grep|cut|tr|wc)( |$)/;
 
 /**
  * Returns the first program in a command line that may do real work, or undefined if the line only
- * probes. Whether the caller handles the failure does not tell: a service may log that its
- * migration or its mailer has failed, and go on. The programs in `optional` count as probes.
+ * probes. The programs in `optional` count as probes.
+ *
+ * The decision rests on the command, not on whether the caller handles its failure. A service may
+ * just log that its migration or its mailer has failed, and go on.
  */
 export function findWorkingProgram(line: string, optional: readonly string[]): string | undefined {
   // Drop a leading `sh -c`, harmless redirections and quotes, and split at the shell's operators.

@@ -256,7 +256,7 @@ class ImmediateQueue {
     }
     const immediate = this.#thisTurn.shift();
 
-    // Schedule the next one first, because this one may throw.
+    // Schedule the next callback first, because the current one may throw.
     if (this.#thisTurn.length > 0) {
       this.#process.schedule(0, this.#runNext);
     } else if (this.#nextTurn.length > 0) {

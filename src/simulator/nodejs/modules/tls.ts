@@ -1,6 +1,6 @@
 // `node:tls` and `node:https`. Node's own code encrypts, over a simulated socket that this file
-// calls the transport. What is added here is what Node does only for real sockets or in real time:
-// connecting, the events of connecting, and timeouts.
+// calls the transport. This file adds the parts that Node implements only for real sockets or in
+// real time: opening the connection, emitting events such as `connect`, and timeouts.
 
 import type http from 'node:http';
 import https from 'node:https';
@@ -106,7 +106,10 @@ function openTlsSocket(context: TlsContext, userOptions: ConnectionOptions, real
   return socket;
 }
 
-/** Leaves out the options that both layers understand, but that belong to the TLS socket. */
+/**
+ * Returns the options for the transport. It omits options that both layers accept, but that must
+ * apply only to the TLS socket.
+ */
 function transportOptions(options: ConnectionOptions): object {
   const remaining: Record<string, unknown> = { ...options };
   for (const name of ['timeout', 'onread', 'signal']) {
@@ -135,8 +138,9 @@ function adoptSocket(context: TlsContext, socket: TLSSocket, transport: SimSocke
 }
 
 /**
- * Node only emits the errors of an underlying stream, whereas those of a real socket destroy the
- * TLS socket. Drivers tell the difference by the argument of `close`, to decide on reconnecting.
+ * Destroys the TLS socket when its transport fails, as Node does for a real socket. For any other
+ * stream, Node would only emit the error. The difference shows in the `hadError` argument of
+ * `close`, which database drivers use to decide whether to reconnect.
  */
 function destroyOnTransportError(socket: TLSSocket, transport: SimSocket | null): void {
   const { emit } = socket;
@@ -247,8 +251,8 @@ function stubTrustOptions(
     return {};
   }
 
-  // The default algorithms, and with them the size of a handshake, depend on the version of
-  // Node.js.
+  // Pin the algorithms to keep runs reproducible. The defaults, and with them the size of a
+  // handshake, depend on the version of Node.js.
   return {
     ca: stubCertificate(name).cert,
     ecdhCurve: 'X25519',

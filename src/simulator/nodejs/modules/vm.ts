@@ -5,8 +5,8 @@ import { type ModuleExports, overrideModule } from '../override-module.ts';
 type Options = (vm.RunningCodeInNewContextOptions & vm.CreateContextOptions) | string | undefined;
 
 /**
- * Node's own module loader would give the code the real built-in modules. Without one, `import()`
- * in the code rejects.
+ * Removes the option `importModuleDynamically`, so that `import()` in the evaluated code rejects.
+ * Node's own module loader would give that code the real built-in modules.
  */
 function withoutLoader(options: Options): vm.BaseOptions & { importModuleDynamically?: undefined } {
   return typeof options === 'string' ? { filename: options } : { ...options, importModuleDynamically: undefined };

@@ -20,7 +20,7 @@ export function createZlibModule(simProcess: SimProcess): ModuleExports {
       overrides[name] = (...args: readonly unknown[]) =>
         pauseClockDuringTransform(simProcess, value(...args) as ZlibStream);
     } else if (compute !== undefined) {
-      // A function with a callback, such as `gzip`, is computed by its synchronous twin.
+      // A function with a callback, such as `gzip`, is computed by its synchronous variant.
       overrides[name] = (...args: readonly unknown[]): void => {
         simProcess.runWithCallback(() => compute(...args.slice(0, -1)), args.at(-1) as NodeCallback);
       };

@@ -75,7 +75,8 @@ export function loadAddOn(
   if (simProcess.refusals.bypasses(error)) {
     return createPlaceholder();
   }
-  // Many packages try an add-on and fall back to JavaScript, so the program goes on.
+  // Only note the refusal instead of ending the run, because many packages try an add-on and then
+  // fall back to JavaScript.
   simProcess.refusals.note(error);
   if (simProcess.isServing) {
     simProcess.machine.warn?.(`${error.message}, and the program went on without it`);
@@ -198,13 +199,14 @@ class AddOnWrapper {
 
     stage = 'waiting';
     const done = AsyncResource.bind(callback);
-    // In a tick, an error of the callback is an uncaught exception instead of a rejection.
+    // Use `nextTick`, so that an error in the callback becomes an uncaught exception instead of a
+    // rejection.
     void this.#waitFor(outcome).then((values) => process.nextTick(done, ...values));
     return result;
   }
 
   #waitFor<Value>(work: Promise<Value>): Promise<Value> {
-    // The work may fail while earlier tasks are still awaited.
+    // Avoid an unhandled rejection if the work fails while it is still queued behind earlier tasks.
     work.catch(() => undefined);
     return this.#process.runInThreadPool(() => this.#withRealTimeout(work));
   }

@@ -80,8 +80,8 @@ export function adaptPasswordHash(simProcess: SimProcess, addOn: string, file: s
 }
 
 /**
- * The package argon2 draws its salts in JavaScript. They would be deterministic, but differ between
- * seeds.
+ * Gives the package argon2 counter-based salts too. It draws its salts in JavaScript, so they are
+ * already deterministic, but they would differ between seeds and so miss the cache.
  */
 export function saltArgon2(simProcess: SimProcess, argon2: ModuleExports): ModuleExports {
   return Object.assign(argon2, { hash: saltInOptions(argon2['hash'] as NativeFunction, saltsOf(simProcess)) });
@@ -94,8 +94,8 @@ export function saltArgon2(simProcess: SimProcess, argon2: ModuleExports): Modul
 const saltCounts = new WeakMap<object, Map<string, number>>();
 
 /**
- * Salts are unique within a run, but do not depend on its seed, so that the runs of a swarm need
- * the same hashes.
+ * Returns a function that generates salts. They are unique within a run but independent of its
+ * seed, so that all runs of a swarm can share cached hashes.
  */
 function saltsOf({ machine }: SimProcess): (password?: unknown) => Buffer {
   const counts = getOrCreate(saltCounts, machine.random, () => new Map<string, number>());
@@ -116,8 +116,8 @@ const results = new Map<string, unknown>();
 function memoize(id: string, real: NativeFunction): NativeFunction {
   const copy = (value: unknown): unknown => (Buffer.isBuffer(value) ? Buffer.from(value) : structuredClone(value));
   return (...given) => {
-    // An abort would race with a real thread. Virtual time stands still, so the work finishes
-    // first.
+    // Drop abort signals, because an abort would race with a real thread. The work takes no virtual
+    // time, so it counts as finishing first.
     const args = given.map((value) => (value instanceof AbortSignal ? undefined : value));
     const key = createHash('sha256')
       .update(JSON.stringify([id, args]))

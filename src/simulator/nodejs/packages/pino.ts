@@ -25,7 +25,8 @@ export class LogTransports {
   constructor(simProcess: SimProcess, modules: ProgramModules) {
     this.#process = simProcess;
     this.#modules = modules;
-    // A real port keeps its messages until it has a listener.
+    // Replay the last message to a new listener, because a real port buffers messages until it has
+    // one.
     this.#port.on('newListener', (_, listener) => {
       if (this.#lastMessage !== undefined) {
         process.nextTick(listener, this.#lastMessage);
@@ -54,8 +55,9 @@ export class LogTransports {
   }
 
   /**
-   * Outside a worker, a transport flushes its file at the exit. That would throw, and change the
-   * exit status, if the file is not open yet.
+   * Loads the package on-exit-leak-free, and makes it skip transports whose file is not open yet.
+   * On the main thread, a transport uses that package to flush its file when the process exits.
+   * Flushing an unopened file would throw, and change the exit status.
    */
   requireExitHooks(file: string): unknown {
     type Hook = (stream: { readonly fd?: number }, event: string) => void;
@@ -86,7 +88,10 @@ export class LogTransports {
   }
 }
 
-/** What pino writes to: the interface of thread-stream, over a transport in the same process. */
+/**
+ * The stream that pino writes to. It has the interface of thread-stream, but runs the transport in
+ * the same process.
+ */
 class TransportStream extends EventEmitter {
   ready = false;
   closed = false;
@@ -103,8 +108,8 @@ class TransportStream extends EventEmitter {
     this.#transport = new Promise((resolve) => {
       this.#open(modules, options).then(resolve, (error) => process.nextTick(() => this.emit('error', error)));
     });
-    // A thread would still write the last lines, which often say why the program exits. Here
-    // nothing runs after the exit, so they are printed as they are.
+    // Print the pending lines unformatted at exit, because they often say why the program exits. A
+    // real worker thread would still write them, but here nothing runs after the exit.
     (modules.require('node:process') as EventEmitter).on('exit', () => simProcess.print(this.#pending));
   }
 
@@ -135,7 +140,8 @@ class TransportStream extends EventEmitter {
     if (!this.writable) {
       return false;
     }
-    // The first pending line schedules a write, which takes along all that follow until then.
+    // Only the first pending line schedules a write. Lines that arrive before it runs join the same
+    // batch.
     if (this.#pending === '') {
       this.#send((transport) => {
         const lines = this.#pending;

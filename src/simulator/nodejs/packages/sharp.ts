@@ -21,8 +21,9 @@ const extensions = {
 };
 
 /**
- * Makes sharp's add-on work on buffers only. Its input and output files are on the simulated disk,
- * `files`.
+ * Redirects the file I/O of the image library sharp to the simulated disk, `files`. Input files are
+ * read into buffers, the native add-on works only on buffers, and the result is written back as a
+ * file.
  */
 export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): ModuleExports {
   for (const name of ['metadata', 'stats', 'pipeline']) {
@@ -39,7 +40,7 @@ export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): Modu
       const isFromFile = isRecord(options['input']) && 'file' in options['input'];
 
       const onResult: NodeCallback = (error, ...results) => {
-        // Only the metadata of a buffer has a size.
+        // sharp reports a `size` only for buffers, so remove it if the program passed a file.
         if (!error && name === 'metadata' && isFromFile) {
           delete (results[0] as ModuleExports)['size'];
         }

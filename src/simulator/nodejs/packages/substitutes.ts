@@ -6,8 +6,9 @@ import { LogTransports } from './pino.ts';
 import type { ProgramModules } from './types.ts';
 
 /**
- * Returns a function that gives the exports of a module that needs native code or a thread, and
- * undefined for all other modules. `addOns` names the add-ons that the user allows.
+ * Some modules need native code or a thread, so the simulator replaces or adapts them. Returns a
+ * function that maps such a module's file to the exports to use instead, and any other file to
+ * undefined. `addOns` names the native add-ons that the user allows.
  */
 export function createSubstitutes(
   simProcess: SimProcess,
@@ -30,7 +31,8 @@ export function createSubstitutes(
       return loaded.get(file);
     }
 
-    // A loader that requires its own file gets the original.
+    // Store undefined meanwhile, so that `load` gets the original module if it requires the same
+    // file.
     loaded.set(file, undefined);
     try {
       const exports = load(file);

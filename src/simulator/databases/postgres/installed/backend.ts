@@ -48,7 +48,7 @@ export class PostgresBackend {
   status: string | null = 'I';
   isClosed = false;
   /**
-   * The duration of the `pg_sleep` that the backend is in, in virtual milliseconds. The relay
+   * The duration of the `pg_sleep` that the backend is in, in virtual milliseconds. `PostgresRelay`
    * resets it to null when it ends the sleep.
    */
   sleepMs: number | null = null;
@@ -57,12 +57,13 @@ export class PostgresBackend {
   #buffer: Buffer = Buffer.alloc(0);
   #messages: PostgresMessage[] = [];
   /**
-   * What completes the pending response. The first is the one to the startup message.
+   * What will mark the end of the pending response. Initially, the response to the startup message
+   * is pending.
    *
    * - `nothing`: no response is pending.
    * - `ready`: `ReadyForQuery`.
-   * - `ready-or-copy`: that, or the server's request for COPY data.
-   * - `completions`: as many of them as `#completionsLeft` says, or an error.
+   * - `ready-or-copy`: `ReadyForQuery`, or the server's request for COPY data.
+   * - `completions`: `#completionsLeft` more replies of the types in `completions`, or an error.
    * - `exit`: only the end of the connection.
    */
   #awaited: 'nothing' | 'ready' | 'ready-or-copy' | 'completions' | 'exit' = 'ready';
@@ -105,15 +106,16 @@ export class PostgresBackend {
     if (types.at(-1) === requestType.flush) {
       this.#expectRepliesToFlush(types);
     } else {
-      // Only a simple query comes together with its COPY data (see PostgresConnection).
+      // A simple query is sent together with its COPY data (see PostgresConnection). After any
+      // other request, the server may stop to ask for that data.
       this.#awaited = types.includes(requestType.query) ? 'ready' : 'ready-or-copy';
     }
     this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
   }
 
   /**
-   * No message marks the end of the response to a `Flush`. Each request before it gets one
-   * completion, unless one of them fails, so those are counted.
+   * No message marks the end of the response to a `Flush`. So count the completions instead: each
+   * request before the `Flush` gets one, unless a request fails.
    */
   #expectRepliesToFlush(types: readonly string[]): void {
     this.#completionsLeft = this.#isSkipping ? 0 : types.filter((type) => answeredRequests.includes(type)).length;
@@ -187,7 +189,8 @@ export class PostgresBackend {
     this.#buffer = rest;
     for (const message of messages) {
       const type = messageType(message);
-      // `pg_sleep` sends a notice with this code (C), whose message (M) is its duration.
+      // The simulation's `pg_sleep` (virtual-sql.ts) announces itself with a notice. Field C is the
+      // notice's code, and field M, its message, is the duration.
       if (type === replyType.notice && readFields(message).get('C') === sleepCode) {
         this.sleepMs = Number(readFields(message).get('M'));
         continue;

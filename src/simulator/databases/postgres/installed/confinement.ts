@@ -1,10 +1,11 @@
 /**
- * A real server could reach the real machine's files, programs and network. This module closes the
- * ways that SQL takes by accident.
+ * Simulations use a real PostgreSQL server, so SQL could reach this machine's files, programs and
+ * network. This module blocks the ways in which SQL might do that by accident.
  *
- * Privileges cannot do it: migrations need a superuser for extensions, owners and roles, and a
- * superuser passes every check. So functions and foreign-data wrappers are replaced in the catalog,
- * which also covers dynamic SQL. Only `COPY` has no entry there, and is found in the text.
+ * Revoking privileges would not work: migrations need a superuser for extensions, owners and roles,
+ * and a superuser passes every check. So functions and foreign-data wrappers are replaced in the
+ * catalog, which also covers dynamic SQL. `COPY` has no catalog entry, so it is detected by
+ * searching the SQL text.
  */
 import { UsageError } from '../../../../base/errors.ts';
 
@@ -121,7 +122,7 @@ export function rejectServerSideCopy(sql: string): void {
     const singleQuoted = escaped ?? plain;
     const text = body ?? singleQuoted?.replaceAll(/['\\]'/g, "'");
     if (text === undefined) {
-      // It is no string, so it is a comment or a quoted identifier.
+      // The match is not a string, so it is a comment or a quoted identifier.
       return name === undefined ? ' ' : ' name ';
     }
     if (code !== undefined) {

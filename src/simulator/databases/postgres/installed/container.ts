@@ -36,10 +36,13 @@ export class ContainerHost implements PostgresHost {
   readonly folder = '/tmp';
   readonly #shell: Socket;
   readonly #freePorts: PortMapping[];
-  /** The callbacks for the replies that are due, by ID. */
+  /** The callbacks for the outstanding replies, by command ID. */
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #lastId = 0;
-  /** The latest signal or overwrite. The shell runs them in order, so it is the last to finish. */
+  /**
+   * The latest `signal` or `overwrite` command. The shell runs commands in order, so once this one
+   * has finished, all have.
+   */
   #pending: Promise<unknown> = Promise.resolve();
 
   private constructor(shell: Socket, output: PassThrough, freePorts: PortMapping[]) {
@@ -63,7 +66,8 @@ export class ContainerHost implements PostgresHost {
    * has no PostgreSQL that is new enough.
    */
   static async create(image: string): Promise<ContainerHost> {
-    // testcontainers does not know `docker context`.
+    // Pass the engine's address through the environment, because testcontainers ignores `docker
+    // context`.
     Object.assign(process.env, findDockerEngine());
     // Without this, testcontainers may run another image to find the host's address.
     process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
@@ -95,8 +99,8 @@ export class ContainerHost implements PostgresHost {
       const mappings = ports.map((port) => ({ port, published: Number(Ports[`${port}/tcp`]?.[0]?.HostPort) }));
       const host = new ContainerHost(shell, output, mappings);
 
-      // The first line break ends the options of `attach`, which dockerode also writes to the
-      // input.
+      // dockerode also writes the options of `attach` to the shell's input. The leading line break
+      // separates the script from them.
       const { text } = await host.#run(`\n${setUpScript}`, '$(postgres --version)');
       const majorVersion = Number(/\d+/.exec(text)?.[0]);
       if (majorVersion >= minVersion) {
@@ -175,7 +179,10 @@ export class ContainerHost implements PostgresHost {
     return reply;
   }
 
-  /** The connection to the shell keeps this thread alive only while a reply is due. */
+  /**
+   * Allocates an ID, and returns a promise of the shell's reply with that ID. The connection to the
+   * shell keeps this thread alive only while a reply is outstanding.
+   */
   #expectReply(): { readonly id: number; readonly reply: Promise<Reply> } {
     const id = ++this.#lastId;
     if (this.#shell.destroyed) {

@@ -1,8 +1,9 @@
-// The life of a real PostgreSQL server behind a simulated machine.
+// Creates, starts and stops the real PostgreSQL server behind a simulated database.
 //
 // `initdb` and migrations are slow, so they run once and leave a template: a data directory that
 // each run copies. A running server has one extra session, the monitor, through which the
-// simulation sets it up and finds out which backends wait for locks.
+// simulation sets it up and finds out which backends (the server's processes, one per connection)
+// wait for locks.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../../../base/assert.ts';
@@ -59,13 +60,16 @@ const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --w
   : > "$1/${clockFile}" &&
   echo 'host all all all trust' >> "$1/pg_hba.conf"`;
 
-/** Runs a server, on a copy of the template at its first start. Further arguments are settings. */
+/**
+ * Runs a server. Arguments: the data directory, the template, and then settings. At the first
+ * start, the template is copied to the data directory.
+ */
 const serverScript =
   'data=$1 template=$2; shift 2; [ -d "$data" ] || cp -Rp "$template" "$data" && exec postgres -D "$data" -k "$data" "$@"';
 
 /**
- * Dumps the other roles, the database and its default settings. Rows become `INSERT` statements,
- * which need no psql.
+ * Dumps all roles except the superuser, the database and its default settings. Rows become `INSERT`
+ * statements, which need no psql.
  */
 const dumpScript = `set -e; export PGHOST="$1" PGPORT="$2" PGUSER="$3" PGDATABASE="$4"; exec > "$1/dump.sql"
   pg_dumpall --roles-only | grep -vxF -e "CREATE ROLE $3;" -e "CREATE ROLE \\"$3\\";"
@@ -80,7 +84,9 @@ const hosts = new Map<string | null, Promise<PostgresHost>>();
  */
 const templates = new Map<string, Promise<string>>();
 
-/** The template of a server that creates its own data directory, and so copies none. */
+/**
+ * Passed instead of a template's path for a server that creates its data directory with `initdb`.
+ */
 const noTemplate = '';
 
 let directoryCount = 0;
@@ -129,7 +135,8 @@ export class PostgresInstance {
   }
 
   /**
-   * Lets `fill` use an empty server with the real clock, and resolves to a SQL dump of the result.
+   * Starts an empty server on the real clock, calls `fill` to populate it, and resolves to a SQL
+   * dump of the result.
    */
   static async dump(
     content: InitialContent,

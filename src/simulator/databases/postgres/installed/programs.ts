@@ -161,7 +161,7 @@ export class InstalledHost implements PostgresHost {
       lastOutput: () => output.trim(),
       stop: async (signal) => {
         child.kill(signal);
-        // The line tells the watchdog that this end is planned.
+        // Writing a line tells `watchdogScript` that the shutdown is intended.
         child.stdin?.end('\n');
         await exited;
       },
@@ -170,8 +170,8 @@ export class InstalledHost implements PostgresHost {
 }
 
 /**
- * PostgreSQL refuses to run as root, so root starts it as `nobody`. It gets its own process group,
- * which Ctrl-C does not reach.
+ * Returns the options for spawning PostgreSQL's programs. PostgreSQL refuses to run as root, so
+ * root starts it as `nobody`. It gets its own process group, which Ctrl-C does not reach.
  */
 function spawnOptions(programs: string) {
   const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'nobody'], { encoding: 'utf8' }));

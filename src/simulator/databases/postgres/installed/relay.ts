@@ -36,7 +36,10 @@ const transactionStatus = { idle: 'I', open: 'T', failed: 'E' } as const;
 /** A disconnect is queued behind the client's requests, as a request without messages. */
 const disconnectRequest: readonly PostgresMessage[] = [];
 
-/** The intervals of real time at which a silent backend is checked for a wait. */
+/**
+ * While a backend has not responded, it is polled to see whether it is blocked. The interval, in
+ * real time, doubles from the first value up to the second.
+ */
 const firstPollMs = 2;
 const maxPollMs = 100;
 
@@ -58,14 +61,15 @@ export interface RelayDeps {
  * own, so transactions overlap as they do in production.
  *
  * Only one backend runs at a time, and virtual time stands still meanwhile. It runs until it has
- * responded or waits for a lock. A waiting backend is stopped, and those that have got their locks
- * continue one after the other. So the order of everything follows from the seed.
+ * responded or waits for a lock. A waiting backend is suspended with SIGSTOP. When locks are
+ * released, the backends that acquire them are resumed one at a time. So the order of everything
+ * follows from the seed.
  */
 export class PostgresRelay {
   readonly #deps: RelayDeps;
   readonly #listener: { close(): void };
   readonly #sessions = new Map<PostgresConnection, RelayedSession>();
-  /** The sessions that wait for a lock or sleep, in the order in which they began to. */
+  /** The sessions that are waiting for a lock or sleeping, the longest waiter first. */
   readonly #waiting = new Set<RelayedSession>();
   /**
    * Queued tasks that must all finish before virtual time may advance. The first one is in
@@ -224,7 +228,7 @@ export class PostgresRelay {
     }
   }
 
-  /** Lets a session go on that has got its lock, or has slept long enough. */
+  /** Resumes a session that has acquired its lock or finished its sleep. */
   async #continue(session: RelayedSession): Promise<void> {
     const isAsleep = session.backend.sleepMs !== null;
     this.#endWait(session);
@@ -278,7 +282,7 @@ export class PostgresRelay {
     this.#setTimeout(session, session.timeoutMs('deadlock_timeout'), () => this.#breakDeadlock(session));
   }
 
-  /** Interrupts a session if it waits for itself, by way of other sessions. */
+  /** Interrupts a session if it is part of a cycle in the wait-for graph. */
   async #breakDeadlock(session: RelayedSession): Promise<void> {
     const blockers = await this.#blockers();
     const blockingPids = new Set(blockers.get(session));
@@ -320,8 +324,9 @@ export class PostgresRelay {
   }
 
   /**
-   * Forwards notifications, which the server sends on its own. An idle listener has sent them all
-   * once it has answered a `Sync`.
+   * Forwards `NOTIFY` messages to the listening clients. The server sends these asynchronously, so
+   * each idle listener's backend gets a `Sync`: once it has answered, it has sent all pending
+   * notifications.
    */
   async #deliverNotifications(sender: RelayedSession): Promise<void> {
     for (const session of this.#sessions.values()) {
@@ -344,8 +349,8 @@ export class PostgresRelay {
     const { backend, connection, requests } = session;
     const replies = requests.release(received, backend.isClosed);
 
-    // A backend may end with the whole server, which is not the fault of the system under test. In
-    // that case this query fails.
+    // If the backend has exited, check that the server is still up. If it is not, this query
+    // throws, so that the system under test is not blamed.
     if (backend.isClosed) {
       await instance.query('select');
     }
@@ -370,7 +375,8 @@ export class PostgresRelay {
   }
 
   /**
-   * Logs errors as the server would. Throws for one that only the simulator's restrictions cause.
+   * Logs errors as the server would. Throws if an error comes from the simulator's own restrictions
+   * (confinement.ts).
    */
   #logErrors(replies: readonly PostgresMessage[]): void {
     const errors = replies.filter((item) => messageType(item) === replyType.error);

@@ -12,8 +12,9 @@ import { isWriteStatement } from '../statements.ts';
 type Request = readonly PostgresMessage[];
 
 /**
- * A client's requests that have not been sent to the server yet. A late write waits here, either as
- * a whole or between its execution and its `Sync`, which commits it if it is outside a transaction.
+ * Holds a client's requests until they are sent to the server, and implements the fault
+ * `late-writes`. A *late write* is a write that this fault delays. It waits either before it runs,
+ * or between its execution and its `Sync` message, which commits it unless it is in a transaction.
  * The client gets the same response as without the delay.
  */
 export class RequestQueue {
@@ -24,7 +25,10 @@ export class RequestQueue {
   readonly #isWrite = new Map<string, boolean>();
   /** The part of a late write that has not been sent. */
   #lateRequest: { readonly request: Request; isDue: boolean } | null = null;
-  /** The replies to a write whose `Sync` has not been answered. */
+  /**
+   * The replies to a late write that has been executed. They are withheld from the client until the
+   * write's `Sync` has been answered.
+   */
   #earlyReplies: { readonly replies: PostgresMessage[]; readonly isSimpleQuery: boolean } | null = null;
 
   /** `onReady` is called when a late write may continue. */
@@ -43,7 +47,10 @@ export class RequestQueue {
     this.#requests.push(request);
   }
 
-  /** Returns what to send next, or null if that has to wait. Requires `isReady`. */
+  /**
+   * Returns the next request to send, or null if it has just been delayed. Call this only if
+   * `isReady` is true.
+   */
   take(): Request | null {
     const due = this.#lateRequest?.request;
     this.#lateRequest = null;
@@ -80,7 +87,10 @@ export class RequestQueue {
     });
   }
 
-  /** Returns the replies that the client gets now. `isLast` means that the backend has exited. */
+  /**
+   * Takes the server's replies, and returns those that may be sent to the client now. `isLast`
+   * means that the backend has exited.
+   */
   release(replies: readonly PostgresMessage[], isLast: boolean): readonly PostgresMessage[] {
     if (this.#earlyReplies === null) {
       return replies;
@@ -95,8 +105,9 @@ export class RequestQueue {
     if (!isSimpleQuery) {
       return all;
     }
-    // A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no `CommandComplete`
-    // if its commit fails.
+    // The client sent a simple query, which `withoutCommit` translated, so translate the replies
+    // back. A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no
+    // `CommandComplete` if its commit fails.
     const omitted = [replyType.parseComplete, replyType.bindComplete, replyType.noData];
     if (all.map(messageType).includes(replyType.error)) {
       omitted.push(replyType.commandComplete);
@@ -104,7 +115,10 @@ export class RequestQueue {
     return all.filter((reply) => !omitted.includes(messageType(reply)));
   }
 
-  /** Also notes which of the statements that the request prepares are writes. */
+  /**
+   * Whether the request executes a write. It also records which of the request's prepared
+   * statements are writes.
+   */
   #hasWrite(request: Request): boolean {
     let hasWrite = false;
     for (const message of request) {
@@ -125,8 +139,8 @@ export class RequestQueue {
 }
 
 /**
- * Returns messages that execute a request and leave its commit to a later `Sync`. Null if there are
- * none with the same meaning.
+ * Returns messages that execute a request and leave its commit to a later `Sync`. Returns null if
+ * the request cannot be split in this way.
  */
 function withoutCommit(request: Request): Request | null {
   const last = request.at(-1);

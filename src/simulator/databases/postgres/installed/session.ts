@@ -106,7 +106,10 @@ export class RelayedSession {
     return encodeMessage(type, original.subarray(headerBytes, sqlStart), sql, original.subarray(sqlEnd + 1));
   }
 
-  /** A `SET LOCAL` hides the session's value until the transaction ends. A `SET` replaces both. */
+  /**
+   * Records changes to timeouts. `SET LOCAL` overrides the session's value until the transaction
+   * ends. `SET` replaces both the session's value and any local one.
+   */
   #applyChanges(changes: readonly TimeoutChange[]): void {
     for (const change of changes) {
       const isReplaced = ({ name, isLocal }: TimeoutChange): boolean =>

@@ -1,6 +1,7 @@
 /**
- * A real server knows only the real clock and real randomness. This module replaces the parts of
- * SQL that would show them, so that a seed always gives the same history.
+ * Simulations use a real PostgreSQL server, which knows only the real clock and real randomness.
+ * This module replaces the SQL functions, keywords and timeouts that depend on either, so that a
+ * seed always gives the same history.
  */
 
 /** The file in the data directory that holds the virtual time. */
@@ -53,8 +54,8 @@ export const sleepCode = 'RC002';
 export const monitorSetting = 'virtual.is_monitor';
 
 /**
- * `pg_sleep` sleeps until it is cancelled. A cancellation after the virtual deadline is the relay's
- * way to wake it.
+ * Replaces `pg_sleep` with a version that sleeps until its query is cancelled. relay.ts cancels it
+ * once the virtual deadline has passed, and the function then returns normally.
  */
 const sleepFunctions = [
   'alter function pg_catalog.pg_sleep(float8) rename to real_pg_sleep',
@@ -76,7 +77,10 @@ function sleepUntilFunction(signature: string, deadline: string): string {
       select pg_sleep(extract(epoch from ${deadline} - clock_timestamp())) $$`;
 }
 
-/** Makes `now()` or one of its kin return the reading at `index` in the clock file. */
+/**
+ * Returns SQL that makes a time function, such as `now()`, return the time at `index` in the clock
+ * file.
+ */
 function replaceTimeFunction(name: string, index: number): readonly string[] {
   const volatility = index === timeFunctions.clock_timestamp ? 'volatile' : 'stable';
   const timeUs = `real_pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8`;
@@ -87,7 +91,10 @@ function replaceTimeFunction(name: string, index: number): readonly string[] {
   ];
 }
 
-/** A function with the name of a keyword. Its argument is the precision, 0 to 6 digits. */
+/**
+ * Returns SQL that defines a function to replace a keyword such as `current_time`. The function's
+ * argument is the precision, 0 to 6 digits.
+ */
 function keywordFunction(name: string, type: string): string {
   // The precision of a cast must be a literal, so each has its own case.
   const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');
@@ -98,7 +105,7 @@ function keywordFunction(name: string, type: string): string {
 
 /**
  * SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is
- * seeded in each session. It follows `confinementSql`.
+ * seeded in each session. It must run after `confinementSql`, which creates `real_pg_read_file`.
  */
 export const virtualFunctions = [
   ...Object.entries(timeFunctions).flatMap(([name, index]) => replaceTimeFunction(name, index)),
@@ -134,8 +141,8 @@ export const defaultTimeouts = {
 export type TimeoutName = keyof typeof defaultTimeouts;
 
 /**
- * Returns the name under which the real server knows a setting. A timeout gets a name without a
- * meaning, so that it never expires in real time.
+ * Returns the name under which the real server knows a setting. A timeout is renamed to a custom
+ * setting that the server does not act on, so that it never expires in real time.
  */
 export function realSettingName(name: string): string {
   return Object.hasOwn(defaultTimeouts, name) ? `virtual.${name}` : name;
