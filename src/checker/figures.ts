@@ -1,33 +1,42 @@
+// Formats a history's statistics for the terminal and for reports.
+
 import { formatCount, formatDuration, plural } from '../base/format.ts';
 import type { HistoryStats, OutcomeCounts } from './verdict.ts';
 
-/** Such as `1,236 ok, 100 failed, 20 unknown`. */
+/** Formats the counts of outcomes, such as `1,236 ok, 100 failed, 20 unknown`. */
 export function describeOutcomes({ ok, fail, info }: Readonly<OutcomeCounts>): string {
   return `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`;
 }
 
-/** Such as `1,356 operations (1,236 ok, 100 failed, 20 unknown)`. */
+/**
+ * Formats the total and its outcomes, such as `1,356 operations (1,236 ok, 100 failed, 20
+ * unknown)`.
+ */
 export function describeOperationCounts(stats: HistoryStats): string {
   return `${plural(stats.operations, 'operation')} (${describeOutcomes(stats)})`;
 }
 
 /**
- * Such as `98.2 ok/s`. Null if the history has no timestamps, or if the rate exceeds the count,
- * because it is then extrapolated from less than a second.
+ * Formats the throughput, such as `98.2 ok/s`. Returns null if the history has no timestamps, or if
+ * the rate exceeds the count, because it is then extrapolated from less than a second.
  */
 export function describeThroughput({ throughput, ok }: HistoryStats): string | null {
   return throughput === null || throughput > ok ? null : `${formatCount(Number(throughput.toPrecision(3)))} ok/s`;
 }
 
 /**
- * Whether a history's times can be shown as seconds and durations. Times such as 20 and 40 order
- * the operations, but as nanoseconds they would all be rounded to zero.
+ * Whether a history lasts long enough for its times to be shown in seconds. Some histories use
+ * small numbers, such as 20 and 40, only to order operations. Read as nanoseconds, these would all
+ * be rounded to zero.
  */
 export function hasMeasurableTimes({ durationNs }: HistoryStats): boolean {
   return (durationNs ?? 0) >= 1e6;
 }
 
-/** Such as `p50 3.1 ms, p95 8 ms, p99 120 ms, max 1.2 s`. Null if the history shows no latency. */
+/**
+ * Formats the latency quantiles, such as `p50 3.1 ms, p95 8 ms, p99 120 ms, max 1.2 s`. Null if the
+ * history shows no latency.
+ */
 export function describeLatency(stats: HistoryStats): string | null {
   const { latencyNs } = stats;
   if (latencyNs === null || !hasMeasurableTimes(stats)) {

@@ -83,7 +83,7 @@ export function describeDoubleAcquire(
     return null;
   }
 
-  // Of the two acquires, the unplaced one came second.
+  // `unplaced` is the acquire that no order explains, so it is the second of the two.
   const acquires = ids.map((id) => pairs[id]!);
   const first = acquires[unplaced === 0 ? 1 : 0]!;
   const second = acquires[unplaced]!;

@@ -1,9 +1,12 @@
-// Puts the result of a check into words: why some calls are not linearizable, or how far an
-// unfinished search got.
+// Describes the result of a linearizability check: why some calls are not linearizable, or how far
+// an unfinished search got.
 //
-// A call has three numbers here. Its *index* is its position in the witness, and its *id* that
-// among all calls on the object (`witness.ids[index]`). Users see only its *operation index*, the
-// position in the history.
+// A *witness* is a minimized counterexample. Its *unplaced* call is the one that no order explains,
+// and its *required* calls are those that certainly took effect. A call has three numbers here:
+//
+// - Its *index* is its position in the witness.
+// - Its *id* is its position among all calls on the object (`witness.ids[index]`).
+// - Its *operation index* is its position in the history. Users see only this number.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -84,7 +87,7 @@ function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
     return undefined;
   }
 
-  // A read of a collection returns each of its elements, too.
+  // If the call returned a list, also look for a failed write of each element.
   const returnedValues = new Set((Array.isArray(value) ? [value, ...value] : [value]).map(stringify));
   for (const [index, other] of pairs.entries()) {
     const action = problem.calls[index]?.action;
@@ -113,9 +116,7 @@ function describeFailedWrite(pair: Pair): string {
  */
 const maxListed = 6;
 
-/**
- * The same limit for the indeterminate operations of an unfinished search, and for possible states.
- */
+/** How many operations with an unknown outcome, and how many possible states, a message lists. */
 const maxListedPending = 3;
 const maxListedStates = 5;
 
@@ -189,7 +190,7 @@ function findSource(part: ObjectCalls, reader: number): Provenance | null {
 }
 
 /**
- * Returns the sentence of a violation: what the unplaced call did, and why it cannot have.
+ * Returns the sentence of a violation: what the unplaced call did, and why that is impossible.
  * `required` holds the indices of the witness's required calls.
  */
 function summarize(
