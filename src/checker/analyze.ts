@@ -1,5 +1,5 @@
 // Runs checkers on a history and combines their results into one `Results`: the verdict, its
-// summary, the findings and the figures. One more checker always runs, `guards`, so that a history
+// summary, the findings and the figures. One more checker always runs, `sanity`, so that a history
 // in which nothing was tested is never valid.
 
 import { recordOf } from '../base/value-checks.ts';
@@ -7,6 +7,7 @@ import { hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
+import { isPlainAction } from './health/actions.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
@@ -27,7 +28,7 @@ import {
 } from './verdict.ts';
 
 /**
- * Runs several checkers on a history, plus the `guards` checker, which flags histories that test
+ * Runs several checkers on a history, plus the `sanity` checker, which flags histories that test
  * nothing. A checker that throws yields `unknown`. `machine` describes the load on the host, which
  * may explain an unknown verdict.
  */
@@ -80,7 +81,7 @@ function buildResults(
   // Require a minimum number of successful operations, unless the `progress` checker ran, which
   // enforces that minimum itself.
   const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
-  const plainResults = { ...checked, guards: sanityResult };
+  const plainResults = { ...checked, sanity: sanityResult };
   const valid = mergeValidity(Object.values(plainResults).map((result) => result.valid));
 
   const annotatedResults = Object.fromEntries(
@@ -173,7 +174,7 @@ function summarizeReasons(
     return validReasons(results).join(' ');
   }
   const reasons = Object.entries(results).flatMap(([name, result]) =>
-    result.valid === valid ? [`${name}: ${result.reason}`] : [],
+    result.valid === valid ? [name === 'sanity' ? result.reason : `${name}: ${result.reason}`] : [],
   );
   const explanation = asSentence(overview.emptyReason() ?? reasons.join('; '));
   const machineNote = machine?.describe() ?? '';
@@ -233,8 +234,8 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   const stats = {
     succeeded,
     attempted,
-    faults: faults.length,
-    effectiveFaults: effective.length,
+    faults: faults.filter((fault) => !isPlainAction(fault)).length,
+    effectiveFaults: effective.filter((fault) => !isPlainAction(fault)).length,
     withoutEffect: ineffective,
   };
   const result = (valid: true | 'unknown', reason: string) => ({ valid, reason, anomalies: [], stats });
@@ -272,6 +273,6 @@ function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): bool
 /** Whether operations succeeded and all checks passed, except perhaps that a fault took effect. */
 export function hasPassedChecks({ checkers }: Pick<Results, 'checkers'>): boolean {
   return Object.entries(checkers).every(
-    ([name, check]) => check.valid === true || (name === 'guards' && Number(check.stats?.['succeeded']) > 0),
+    ([name, check]) => check.valid === true || (name === 'sanity' && Number(check.stats?.['succeeded']) > 0),
   );
 }

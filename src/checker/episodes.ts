@@ -2,6 +2,7 @@
 //
 // An *episode* is one fault, or all faults of a hard case, together with its aftermath. It depends
 // only on the operations from its start on, so a run can tell it from the tail of its history.
+// An operator's action is no episode, unless a fault interrupts it.
 
 import { binarySearch } from '../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../base/format.ts';
@@ -9,9 +10,10 @@ import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { isServed, isUnsent, type TraitTable, traitsOf } from '../history/operation-traits.ts';
 import { describeOutcomes } from './figures.ts';
-import { describeEffect, extractFaults } from './health/faults.ts';
+import { isPlainAction } from './health/actions.ts';
+import { describeEffect, extractFaults, faultTitle } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
-import { type FaultRecord, formatList, type HardCaseRecord } from './verdict.ts';
+import { type FaultRecord, formatList, type HardCaseRecord, type Results } from './verdict.ts';
 
 /** Times are in nanoseconds since the start of the run. */
 export interface Episode {
@@ -20,9 +22,12 @@ export interface Episode {
   readonly startNs: number;
   /** The end of its aftermath, after which nothing changes it. Infinity until it is healed. */
   readonly endNs: number;
+  readonly isHardCase: boolean;
+  /** Episodes of the same kind repeat a nemesis and its effects, or a case and its outcome. */
+  readonly kind: string;
   /** Such as `isolate the leader n5`. */
   readonly title: string;
-  /** Such as `n2 elected in 0.4 s; n5 caught up in 0.3 s`. */
+  /** Such as `n2 took over in 0.4 s; n5 caught up 0.3 s after the heal`. */
   readonly outcome: string;
   /** Indices into the history's faults. */
   readonly faults: readonly number[];
@@ -35,10 +40,8 @@ export interface Episode {
 /** An aftermath ends earlier if the nodes have caught up, or the next episode begins. */
 const maxAftermathNs = 3e9;
 const minToldStallNs = 1e9;
-/** The room for a title in the terminal. The report's table of faults has all details. */
-export const maxTitleChars = 35;
 /** The outcome of a hard case is extended only while it still fits on its line. */
-const maxAccountChars = 53;
+const maxAccountChars = 88;
 const never = Number.POSITIVE_INFINITY;
 
 /** The faults of one episode. */
@@ -63,17 +66,13 @@ export function findEpisodes(history: readonly Operation[], traits = traitsOf(hi
   const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
   const reactions = eventsOf(events, 'reaction');
   const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
-  // An action without a fault neither causes an election nor ends the aftermath of one.
-  const disruptions = groups.filter(({ first: { action } }) => action === undefined || action.fault !== undefined);
+  const nextStartNs = (timeNs: number): number =>
+    groups[binarySearch(0, groups.length, (i) => groups[i]!.first.startTime > timeNs)]?.first.startTime ?? never;
 
   return groups.map((group) => {
     const { first, healedNs, hardCase } = group;
     const startNs = first.startTime;
-    const later = first.action === undefined ? disruptions : groups;
-    const nextStartNs = (timeNs: number): number =>
-      later[binarySearch(0, later.length, (i) => later[i]!.first.startTime > timeNs)]?.first.startTime ?? never;
-    const aftermathNs = first.action && !first.action.fault ? 0 : maxAftermathNs;
-    const limitNs = Math.min(healedNs + aftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
+    const limitNs = Math.min(healedNs + maxAftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
     const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
     const during = between(reactions, startNs, endNs);
 
@@ -89,8 +88,10 @@ export function findEpisodes(history: readonly Operation[], traits = traitsOf(hi
       index: first.operations[0] ?? 0,
       startNs,
       endNs,
-      title: hardCase?.title ?? titleOf(first),
-      outcome: describeOutcome(group, elections, during, clients),
+      isHardCase: hardCase !== undefined,
+      kind: hardCase === undefined ? kindOf(first) : hardCase.title + hardCase.outcome,
+      title: titleOf(first, hardCase),
+      outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, clients),
       faults: group.indices,
       failoverNs: isFailover ? electedNs - startNs : null,
       stallNs: clients.stallNs,
@@ -106,7 +107,7 @@ function groupFaults(events: readonly Operation[]): Group[] {
   return faults.flatMap((first, index) => {
     const hardCase = hardCaseOf.get(index);
     const indices = hardCase?.faults ?? [index];
-    if (index !== Math.min(...indices)) {
+    if (index !== Math.min(...indices) || (hardCase === undefined && isPlainAction(first))) {
       return [];
     }
     const members = indices.map((member) => faults[member]!);
@@ -134,17 +135,25 @@ function caughtUpNs({ hit, healedNs }: Group, afterStop: readonly Reaction[]): n
   return hit.length === 0 ? never : Math.max(healedNs, ...hit.map((node) => timeOf(node)?.time ?? never));
 }
 
-function titleOf({ nemesis, description, title, verb, hit = [], leader }: FaultRecord): string {
-  if (verb !== undefined && hit.length === 1) {
-    return hit[0] === leader ? `${verb} the leader ${leader}` : `${verb} ${hit[0]}`;
-  }
-  const byNodes = hit.length > 0 ? [`${nemesis} ${hit.join(' ')}`] : [];
-  return title ?? fitTitle(`${nemesis} ${description}`, ...byNodes);
+function kindOf({ nemesis, verb, effects = [] }: FaultRecord): string {
+  return [nemesis, verb, ...effects.map((effect) => (effect.kind === 'cut' ? effect.shape : effect.kind))].join();
 }
 
-/** Returns the first title that fits in the terminal, or else the beginning of the first. */
-export function fitTitle(...titles: readonly string[]): string {
-  return titles.find(({ length }) => length <= maxTitleChars) ?? `${titles[0]!.slice(0, maxTitleChars - 1)}…`;
+function titleOf(first: FaultRecord, hardCase: HardCaseRecord | undefined): string {
+  return hardCase === undefined ? faultTitle(first) : `hard case: ${hardCase.title}`;
+}
+
+/** Names the episodes that these faults belong to, with the titles and times of their own lines. */
+export function nameEpisodes(
+  { faults, hardCases = [] }: Pick<Results, 'faults' | 'hardCases'>,
+  indices: readonly number[],
+): string[] {
+  const names = indices.flatMap((index) => {
+    const hardCase = hardCases.find((candidate) => candidate.faults.includes(index));
+    const first = faults[Math.min(index, ...(hardCase?.faults ?? []))];
+    return first === undefined ? [] : `at ${formatElapsed(first.startTime)}, ${titleOf(first, hardCase)}`;
+  });
+  return [...new Set(names)];
 }
 
 interface ClientsView {
@@ -176,7 +185,7 @@ function clientsView(operations: readonly Operation[], traits: TraitTable): Clie
 
 function describeOutcome(
   group: Group,
-  elections: readonly Reaction[],
+  elections: readonly string[],
   during: readonly Reaction[],
   { counts, stallNs }: ClientsView,
 ): string {
@@ -186,46 +195,57 @@ function describeOutcome(
     const { reached, outcome } = hardCase;
     const withRepairs = [outcome, ...describeRepairs(group, during)].join('; ');
     const account = withRepairs.length <= maxAccountChars ? withRepairs : outcome;
-    return reached ? account : `not reached: ${outcome}`;
+    return reached ? account : `not reached, because ${outcome}`;
   }
 
-  const reactions = [...describeElections(group, elections), ...describeRepairs(group, during)];
+  const reactions = [...elections, ...describeRepairs(group, during)];
   const isUnchanged = typeof first.leader === 'string' && during.every(({ value }) => value.kind !== 'elected');
   const parts = [
     describeAction(first) ?? (!first.effective && describeEffect(first)),
     ...describeLostWrites(first),
-    first.effective && !first.action && isUnchanged && 'no new leader',
+    first.effective && !first.action && isUnchanged && 'the leader did not change',
     ...reactions,
     stallNs >= minToldStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
-    reactions.length === 0 && stallNs < minToldStallNs && describeOutcomes(counts),
+    reactions.length === 0 && stallNs < minToldStallNs && describeRequests(counts),
   ];
   return parts.filter((part) => part !== false).join('; ');
+}
+
+function describeRequests(counts: ClientsView['counts']): string {
+  const total = counts.ok + counts.fail + counts.info;
+  return total === 0 ? 'no request ended meanwhile' : `requests meanwhile: ${describeOutcomes(counts)}`;
 }
 
 function describeLostWrites({ lostWrites = {} }: FaultRecord): string[] {
   const losses = Object.entries(lostWrites).filter(([, writes]) => writes > 0);
   const total = losses.reduce((sum, [, writes]) => sum + writes, 0);
-  const nodes = formatList(losses.map(([node]) => node));
-  return total === 0 ? [] : [`${nodes} lost or tore ${plural(total, 'unsynced write')} so far`];
+  const nodes = formatList(losses.map(([node]) => node).sort());
+  return total === 0
+    ? []
+    : [`the run's power cuts have dropped or torn ${plural(total, 'unsynced disk write')} on ${nodes}`];
 }
 
-/** Says where an action was interrupted, or that it failed. */
+/** Says where an action was interrupted. */
 function describeAction({ action }: FaultRecord): string | undefined {
-  if (action?.fault === undefined) {
-    return typeof action?.error === 'string' ? 'the action failed' : undefined;
-  }
-  return action.reached ? action.point : 'missed its breakpoint';
+  return (
+    action && (action.reached ? `the fault came ${action.point}` : 'the action never reached the step to interrupt')
+  );
 }
 
-function describeElections({ first, stopNs }: Group, [election, ...later]: readonly Reaction[]): string[] {
+/** Only a failover is timed from the fault's start, as in the verdict's line. */
+function describeElections(
+  { first, stopNs }: Group,
+  [election, ...later]: readonly Reaction[],
+  isFailover: boolean,
+): string[] {
   if (election === undefined) {
     return [];
   }
   const { time = 0, value } = election;
-  const when =
-    time > stopNs ? `${formatWait(time - stopNs)} after the heal` : `in ${formatWait(time - first.startTime)}`;
-  const successors = later.length > 1 ? `${later.length} more` : later[0]?.value.node;
-  return [`${value.node} elected ${when}${successors === undefined ? '' : `, then ${successors}`}`];
+  const afterHeal = time > stopNs ? ` ${formatWait(time - stopNs)} after the heal` : '';
+  const event = isFailover ? `took over in ${formatWait(time - first.startTime)}` : `was elected${afterHeal}`;
+  const sequel = later.length === 0 ? [] : [`${plural(later.length, 'more election')} followed`];
+  return [`${value.node} ${event}`, ...sequel];
 }
 
 function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reaction[]): string[] {
@@ -237,16 +257,16 @@ function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reactio
   const catchUps = repairs.filter(({ value }) => value.kind === 'caught-up');
   const names = (some: readonly Reaction[]) => formatList([...new Set(some.map(({ value }) => value.node))].sort());
 
-  const discarded = truncations.length === 0 ? [] : [`${names(truncations)} discarded entries`];
+  const discarded = truncations.length === 0 ? [] : [`${names(truncations)} discarded conflicting entries`];
   const lastNs = catchUps.at(-1)?.time;
   if (lastNs === undefined) {
     return discarded;
   }
-  const wait = formatWait(lastNs - stopNs);
+  const caughtUp = `caught up ${formatWait(lastNs - stopNs)} after the heal`;
   if (names(catchUps) === names(truncations)) {
-    return [`log of ${names(catchUps)} repaired in ${wait}`];
+    return [`${discarded[0]}, and ${caughtUp}`];
   }
-  return [...discarded, `${names(catchUps)} caught up in ${wait}`];
+  return [...discarded, `${names(catchUps)} ${caughtUp}`];
 }
 
 /** Tenths of a second, unless that would be zero. */

@@ -9,8 +9,8 @@ import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
 import type { Overview } from './overview.ts';
-import { isProtocolRule, protocolRules } from './protocol.ts';
-import type { Anomaly, AnomalyCollector, FaultRecord, Finding } from './verdict.ts';
+import { describeRule, isProtocolRule, protocolRules, violationTitle } from './protocol.ts';
+import { type Anomaly, type AnomalyCollector, countAnomalies, type FaultRecord, type Finding } from './verdict.ts';
 
 const livenessRules = [
   'stalled',
@@ -99,6 +99,7 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   vanished: ['element was read and then vanished', 'elements were read and then vanished'],
   duplicated: ['duplicate was found', 'duplicates were found'],
   'split-brain': ['part of the log differs between nodes', 'parts of the log differ between nodes'],
+  realtime: ['write was ordered before an earlier one', 'writes were ordered before earlier ones'],
   'failed-but-delivered': ['failed write was delivered', 'failed writes were delivered'],
   'wrong-ack': ['acknowledgement was wrong', 'acknowledgements were wrong'],
   gap: ['read skipped a part of the log', 'reads skipped parts of the log'],
@@ -358,7 +359,7 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
     return `A session guarantee was violated (${kind})`;
   }
   if (isProtocolRule(kind)) {
-    return `A Raft invariant was violated (${kind})`;
+    return violationTitle(kind);
   }
   const isCycle = ['G0', 'G1c', 'G2', 'G-'].some((prefix) => kind.startsWith(prefix));
   if (isCycle) {
@@ -370,7 +371,7 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
 }
 
 /**
- * Names the other kinds of anomalies in a finding, such as `6 split-brain, 390 realtime`. Returns
+ * Names the other kinds of anomalies in a finding, such as `390 stale reads`. Returns
  * null if there are none.
  */
 export function describeRelated({ related }: Finding): string | null {
@@ -378,6 +379,8 @@ export function describeRelated({ related }: Finding): string | null {
     return null;
   }
   return Object.entries(related)
-    .map(([kind, count]) => `${formatCount(count)} ${kind}`)
+    .map(([kind, count]) =>
+      isProtocolRule(kind) ? `${plural(count, 'violation')} of ${describeRule(kind)}` : countAnomalies(kind, count),
+    )
     .join(', ');
 }

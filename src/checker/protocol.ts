@@ -108,6 +108,53 @@ export const protocolRules = [
   'handover',
 ] as const;
 
+/** Outputs quote these beside the names. `ProtocolRule` has the full definitions. */
+const ruleSummaries: Readonly<Record<ProtocolRule, string>> = {
+  'election-safety': 'a term must have at most one leader',
+  'one-vote': 'a node must vote only once in a term',
+  'election-restriction': 'a candidate with an older log must get no vote',
+  'vote-majority': 'a leader must have the votes of a majority',
+  'leader-append-only': 'a leader must not remove its own entries',
+  'leader-completeness': 'a leader must have all committed entries',
+  'log-matching': 'logs that share an entry must agree up to it',
+  'commit-majority': 'a majority must store each committed entry',
+  'commit-term': 'a leader must not commit older terms by counting replicas',
+  'state-machine-safety': 'a committed entry must never change or vanish',
+  'follower-progress': 'a follower must have the entries that its leader counts on',
+  'durable-vote': 'the term and the vote must survive a restart',
+  'durable-log': 'stored entries must survive a restart',
+  snapshot: 'a snapshot must match the log that it replaces',
+  'current-term': 'a node must adopt newer terms and ignore older ones',
+  'election-timer': 'the election timer must restart and fire as Raft prescribes',
+  'one-change': 'membership changes must take effect one at a time',
+  'spurious-rejection': 'a node must not reject votes or entries without cause',
+  'fresh-read': 'a read must see all earlier commits',
+  'current-leader': 'a deposed leader must not serve reads',
+  'same-delivery': 'all nodes must apply the same messages',
+  'delivered-once': "a session's messages must be applied once, in order",
+  'premature-ack': 'an acknowledged write must be committed, and a refused one must not be',
+  application: 'a node must keep what its application has not saved',
+  'stuck-request': 'every request must get a response',
+  'late-request': 'a request that has failed must not be sent',
+  'membership-change': 'membership changes must be safe, and reach all nodes',
+  'spurious-election': 'a healthy cluster must keep its leader',
+  'spurious-error': 'a request must not fail without cause',
+  stalled: 'healthy nodes must make progress',
+  'bounded-resources': 'logs and queues must not grow without limit',
+  'catch-up': 'one snapshot must be enough for a follower to catch up',
+  'true-status': "a node's status and metrics must be true",
+  handover: 'a leader that cannot go on must hand over',
+};
+
+/** Returns the name of a rule, followed by what it demands. */
+export function describeRule(rule: string): string {
+  return isProtocolRule(rule) ? `${rule} (${ruleSummaries[rule]})` : rule;
+}
+
+export function violationTitle(rule: string): string {
+  return `A Raft invariant was violated (${rule})${isProtocolRule(rule) ? `: ${ruleSummaries[rule]}` : ''}`;
+}
+
 /** Whether an anomaly of this kind is a violation of a Raft invariant. */
 export function isProtocolRule(kind: string): kind is ProtocolRule {
   return (protocolRules as readonly string[]).includes(kind);
@@ -156,7 +203,7 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
     const { rule, nodes, sentence } = value;
     return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
   });
-  const rules = [...new Set(anomalies.map(({ kind }) => kind))].join(', ');
+  const rules = [...new Set(anomalies.map(({ kind }) => kind))].map(describeRule).join(', ');
   if (anomalies.length > 0) {
     return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
   }

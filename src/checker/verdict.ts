@@ -4,6 +4,7 @@
 //
 // A verdict is true only if everything was checked. A checker that cannot decide says `unknown`.
 
+import { plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 
@@ -77,9 +78,9 @@ export interface FaultRecord {
   readonly nemesis: string;
   /** A human-readable description of the fault, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
-  /** A few words for the terminal, if the nemesis and the description do not serve. */
+  /** This sentence says what was done. The default is the nemesis and the description. */
   readonly title?: string | undefined;
-  /** Its effect on a single node, such as `isolate`. */
+  /** Makes the title together with the nodes in `hit`, as in `isolate n1`. */
   readonly verb?: string | undefined;
   /** Its effects on the cluster. Absent or empty for the faults of other tools. */
   readonly effects?: readonly FaultEffect[] | undefined;
@@ -354,6 +355,23 @@ export function lastOutputLine(output: string): string | null {
   return line === undefined ? null : line.trim().replace(timestampOrPeriod, '');
 }
 
+/** The names of these kinds do not explain themselves after a number. */
+const anomalyNouns: ReadonlyMap<string, readonly [one: string, several?: string]> = new Map([
+  ['lost', ['lost write']],
+  ['stale-read', ['stale read']],
+  ['realtime', ['write out of real-time order', 'writes out of real-time order']],
+  ['split-brain', ["conflict between nodes' logs", "conflicts between nodes' logs"]],
+  ['wrong-ack', ['wrong acknowledgement']],
+  ['went-back', ['step back by a reader', 'steps back by readers']],
+  ['not-converged', ['failure to catch up', 'failures to catch up']],
+]);
+
+/** Counts the anomalies of one kind, as in `2 duplicated` or `3 stale reads`. */
+export function countAnomalies(kind: string, count: number): string {
+  const [one, several] = anomalyNouns.get(kind) ?? [kind, kind];
+  return plural(count, one, several);
+}
+
 const maxListedPerKind = 10;
 
 /** Collects anomalies, listing the first few of each kind and only counting the rest. */
@@ -457,9 +475,9 @@ export class AnomalyCollector {
     return { valid, reason, anomalies: [], stats };
   }
 
-  /** Formats the count for each kind, such as `2 lost, 1 reordered`. */
+  /** Formats the count for each kind, such as `2 lost writes, 1 stale read`. */
   formatCounts(): string {
-    return [...this.#counts].map(([kind, count]) => `${count} ${kind}`).join(', ');
+    return [...this.#counts].map(([kind, count]) => countAnomalies(kind, count)).join(', ');
   }
 }
 

@@ -2,14 +2,14 @@ import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
-import { formatCount, formatElapsed, plural } from '../base/format.ts';
-import { maxTitleChars } from '../checker/episodes.ts';
+import { formatCount, plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import type { BatchRecord } from '../nightly/batch-record.ts';
 import type { ProgressEvent } from '../nightly/progress.ts';
 import { formatRunCounts } from '../nightly/report/format.ts';
+import { EpisodePrinter } from './print-episodes.ts';
 import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 
@@ -19,6 +19,7 @@ import { defaultServePort, type Terminal } from './terminal.ts';
  * output.
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
+  const episodes = new EpisodePrinter(terminal);
   let phase = '';
   let test = '';
   let isSwarm = false;
@@ -45,12 +46,16 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
           announcePhase(terminal, event);
         }
         if (!isSwarm) {
-          printEpisodes(terminal, event.episodes);
+          episodes.add(event.episodes);
+        }
+        if (event.phase === 'collecting logs') {
+          episodes.flush();
         }
         terminal.setStatus(describeStatus(event));
         phase = event.phase;
         return;
       case 'run':
+        episodes.flush();
         printEnded();
         phase = '';
         ended = event.result;
@@ -96,22 +101,6 @@ function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirecto
   }
 }
 
-/** Of more episodes than this at once, as in a dense simulation, only the worst few are printed. */
-const maxEpisodes = 40;
-const worstEpisodes = 5;
-
-function printEpisodes(terminal: Terminal, episodes: PhaseEvent['episodes']): void {
-  const worst = episodes.toSorted((a, b) => b.stallNs - a.stallNs).slice(0, worstEpisodes);
-  const shown = episodes.length > maxEpisodes ? episodes.filter((episode) => worst.includes(episode)) : episodes;
-  for (const { startNs, title, outcome } of shown) {
-    terminal.logColumns(`${formatElapsed(startNs).padStart(8)}  `, title, maxTitleChars, outcome);
-  }
-  if (shown.length < episodes.length) {
-    const rest = plural(episodes.length - shown.length, 'other fault');
-    terminal.logText(`          Clients waited longest during these. The report has the ${rest}.`);
-  }
-}
-
 /** Such as `running 12 of 30 s: 950 ok, 3 failed, 1 unknown`, followed by the active fault. */
 export function describeStatus(event: PhaseEvent): string {
   const { phase, counts, fault, lastError, waitingFor } = event;
@@ -126,7 +115,7 @@ export function describeStatus(event: PhaseEvent): string {
   // up.
   const outcomes = counts.ok > 0 ? describeOutcomes(counts) : lastError;
   const status = outcomes === '' ? `${phase} ${time}` : `${phase} ${time}: ${outcomes}`;
-  return fault === '' ? status : `${status}, ${fault}`;
+  return fault === '' ? status : `${status}; now: ${fault}`;
 }
 
 /** The status is empty after the last run, because the verdict follows with the same counts. */

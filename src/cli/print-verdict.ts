@@ -1,7 +1,9 @@
 import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
+import { nameEpisodes } from '../checker/episodes.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
+import { describePlainActions } from '../checker/health/actions.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
@@ -79,10 +81,11 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const unexplained = outages.filter(({ faults }) => faults.length === 0);
   printNotes(terminal, [
     describeOperations(run.stats),
+    ...describePlainActions(run.faults).map((text): Note => ['actions', text]),
     ...errorNotes(digest.errors),
     ...servers.map((server): Note => ['server', server]),
     ...abbreviate(unexplained, maxListed, describeOutage).map((text): Note => ['outage', `${text} (no fault)`]),
-    ...(valid === false ? [] : digest.missedCases).map((text): Note => ['missed', text]),
+    ...(valid === false ? [] : digest.missedCases).map((text): Note => ['not tested', text]),
     ...digest.warnings.map((warning): Note => ['warning', warning]),
   ]);
 }
@@ -131,11 +134,8 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
   return notes;
 }
 
-function describeFinding(
-  { anomalies, faults, hardCases = [] }: Results,
-  finding: Finding,
-  cause: string | undefined,
-): Note[] {
+function describeFinding(results: Results, finding: Finding, cause: string | undefined): Note[] {
+  const { anomalies, faults } = results;
   const notes: Note[] = [];
   const [exampleIndex] = finding.anomalies;
   const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
@@ -149,21 +149,16 @@ function describeFinding(
     notes.push(['violation', violation.sentence]);
   }
 
-  // The faults of a hard case go by its title, as they did while the run was in progress.
-  const names = finding.faults.flatMap((index) => {
-    const hardCase = hardCases.find((candidate) => candidate.faults.includes(index));
-    const fault = faults[hardCase?.faults[0] ?? index];
-    if (fault === undefined) {
-      return [];
-    }
-    return hardCase === undefined ? describeFault(fault) : `${hardCase.title} at ${formatElapsed(fault.startTime)}`;
-  });
-  const active = abbreviate([...new Set(names)], maxListed, String);
+  const names = nameEpisodes(results, finding.faults);
+  const active = names.slice(0, maxListed);
+  if (names.length > maxListed) {
+    active.push(`and ${names.length - maxListed} more that coincided with these anomalies`);
+  }
   if (active.length > 0 && finding.precedesFaults) {
     active.push('also seen without a fault');
   }
   if (faults.length > 0 && finding.operations.length > 0) {
-    notes.push(['faults', active.join('\n') || describeNoFault(faults, finding)]);
+    notes.push(['faults', active.join('\n') || describeNoFault(results, finding)]);
   }
   return notes;
 }

@@ -94,15 +94,18 @@ export class Terminal {
   }
 
   /**
-   * Prints a progress message with two wrapped columns after a label. In a log, it postpones the
-   * next status line, which only shows that the program is alive.
+   * Prints a progress message after a label, and breaks it between its clauses where it can. In a
+   * log, it postpones the next status line, which only shows that the program is alive.
    */
-  logColumns(label: string, left: string, leftWidth: number, right: string): void {
-    const lefts = wrap(escapeControl(left), leftWidth);
-    const rights = wrap(escapeControl(right), terminalWidth(process.stderr) - label.length - leftWidth - 2);
-    for (let row = 0; row < Math.max(lefts.length, rights.length); row++) {
-      const start = row === 0 ? label : ' '.repeat(label.length);
-      this.log(`${start}${(lefts[row] ?? '').padEnd(leftWidth)}  ${rights[row] ?? ''}`.trimEnd());
+  logClauses(label: string, text: string): void {
+    const width = terminalWidth(process.stderr) - label.length;
+    const lines: string[] = [];
+    for (const clause of escapeControl(text).split(/(?<=;) /)) {
+      const fits = lines.length > 0 && lines.at(-1)!.length + 1 + clause.length <= width;
+      lines.push(...(fits ? [`${lines.pop()} ${clause}`] : wrap(clause, width)));
+    }
+    for (const [row, line] of lines.entries()) {
+      this.log(`${row === 0 ? label : ' '.repeat(label.length)}${line}`);
     }
     this.#lastLogMs = performance.now();
   }

@@ -4,9 +4,9 @@ import type { Operation } from '../history/operation.ts';
 import { traitsOf } from '../history/operation-traits.ts';
 
 /** A fault or a hard case, and what the cluster did. Times are in nanoseconds. */
-export type EndedEpisode = Pick<Episode, 'startNs' | 'title' | 'outcome' | 'stallNs'>;
+export type EndedEpisode = Pick<Episode, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs'>;
 
-/** Hands out each episode of a growing history once, as soon as nothing can change it. */
+/** Hands out each episode of a growing history once and in order, when nothing can change it. */
 export class EpisodeFeed {
   /** All episodes before this index have been handed out, so a long run reads only its tail. */
   #fromIndex = 0;
@@ -21,7 +21,8 @@ export class EpisodeFeed {
     const openIndex = hardCase?.type === 'invoke' ? hardCase.index : history.length;
 
     const episodes = findEpisodes(tail, traitsOf(history));
-    const ended = episodes.filter(({ index, endNs }) => isComplete || (endNs < nowNs && index < openIndex));
+    const open = episodes.findIndex(({ index, endNs }) => endNs >= nowNs || index >= openIndex);
+    const ended = isComplete || open < 0 ? episodes : episodes.slice(0, open);
     const fresh = ended.filter(({ index }) => !this.#taken.has(index));
     for (const { index } of fresh) {
       this.#taken.add(index);
@@ -32,6 +33,6 @@ export class EpisodeFeed {
     const nextIndex = Math.min(pending?.index ?? openIndex, openIndex);
     const enclosing = tail.findLast((operation) => operation.index < nextIndex && isEvent(operation, 'hard-case'));
     this.#fromIndex = enclosing?.type === 'invoke' ? enclosing.index : nextIndex;
-    return fresh.map(({ startNs, title, outcome, stallNs }) => ({ startNs, title, outcome, stallNs }));
+    return fresh.map(({ startNs, kind, title, outcome, stallNs }) => ({ startNs, kind, title, outcome, stallNs }));
   }
 }

@@ -1,6 +1,6 @@
-import { recordOf } from '../base/value-checks.ts';
+import { extractFaults, faultTitle } from '../checker/health/faults.ts';
 import { faultEventOf } from '../history/fault-events.ts';
-import type { NewOperation } from '../history/operation.ts';
+import { type NewOperation, type Operation } from '../history/operation.ts';
 import { DamageMonitor } from './monitors/damage-monitor.ts';
 
 export interface OperationCounts {
@@ -12,7 +12,7 @@ export interface OperationCounts {
 /** Tracks operation outcomes and active faults while a run is in progress. */
 export class RunCounters {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
-  readonly #activeFaults = new Map<string, string>();
+  readonly #activeFaults = new Map<string, Operation>();
   #lastError = '';
   readonly #damage = new DamageMonitor();
 
@@ -27,7 +27,7 @@ export class RunCounters {
 
   /** Descriptions of the active faults, oldest first. */
   get faults(): readonly string[] {
-    return [...this.#activeFaults.values()];
+    return [...this.#activeFaults.values()].flatMap((start) => extractFaults([start]).map(faultTitle));
   }
 
   /** The nodes whose disks a fault has filled up, made fail or corrupted. */
@@ -36,7 +36,7 @@ export class RunCounters {
   }
 
   count(operation: NewOperation): void {
-    const { process, type, value, error } = operation;
+    const { process, type, error } = operation;
     if (process !== 'nemesis') {
       if (type !== 'invoke') {
         this.#counts[type]++;
@@ -48,8 +48,7 @@ export class RunCounters {
     this.#damage.observe(operation);
     const event = faultEventOf(operation);
     if (event?.phase === 'injecting') {
-      const { description } = recordOf(value);
-      this.#activeFaults.set(event.fault, event.nemesis + (typeof description === 'string' ? ` ${description}` : ''));
+      this.#activeFaults.set(event.fault, { ...operation, index: 0 });
     } else if (event?.phase === 'healed') {
       this.#activeFaults.delete(event.fault);
     }

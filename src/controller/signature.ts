@@ -12,7 +12,7 @@
 import { parse } from 'node:path';
 import { addToList } from '../base/multimap.ts';
 import { concurrencyNs, familyOf } from '../checker/findings.ts';
-import { isProtocolRule } from '../checker/protocol.ts';
+import { isProtocolRule, violationTitle } from '../checker/protocol.ts';
 import { type Anomaly, asSentence, lastOutputLine, type Results } from '../checker/verdict.ts';
 import { eventsOf, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -141,7 +141,7 @@ function ruleFailure(anomaly: Anomaly, severity: Signature['severity']): Failure
   return toFailure(anomaly, {
     severity,
     symptom: `invariant: ${kind}`,
-    title: `A Raft invariant was violated (${kind})`,
+    title: violationTitle(kind),
   });
 }
 

@@ -94,11 +94,11 @@ export type NodeRole = ValueOf<typeof nodeRole>;
 export const hardCase = v.object({
   /** Such as `lagging-candidate`. */
   name: v.string(),
-  /** The situation in a few words, such as `n1 lags, then campaigns`. */
+  /** Describes the situation, such as `a node stops in the middle of an election`. */
   title: v.string(),
   /** Whether the nodes' status or the clients showed the situation. */
   reached: v.boolean(),
-  /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
+  /** Says how the cluster reacted, or else why the situation was not reached. */
   outcome: v.string(),
   /** The names of the injected faults, in order. Empty if the case was never attempted. */
   faults: strings,

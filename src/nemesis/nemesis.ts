@@ -131,9 +131,9 @@ export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) =>
 export interface Fault {
   /** A description for reports, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
-  /** Its line in the terminal begins with this. By default, the nemesis and the description. */
+  /** This sentence says what is done. The default is the nemesis and the description. */
   readonly title?: string | undefined;
-  /** Makes the title if the fault hits one node, as in `isolate the leader n1`. */
+  /** Makes the title together with the nodes in `hit`, as in `isolate the leader n1`. */
   readonly verb?: string | undefined;
   /** Its effects on the cluster, as far as they are known in advance. */
   readonly effects: readonly FaultEffect[];

@@ -128,7 +128,7 @@ export function checkAckDelivered(node: string, position: number, isDelivered: b
   if (isDelivered) {
     return null;
   }
-  const sentence = `${node} acknowledges a message at position ${position}, where no node has delivered it`;
+  const sentence = `${node} acknowledges a message at position ${position}, but no node has applied it there`;
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 

@@ -116,13 +116,17 @@ export function checkVoteQuorum(
   term: number,
   voters: readonly string[],
   configurations: readonly (readonly TracedMember[])[],
-  evidence: 'stored' | 'delivered' = 'stored',
+  evidence: 'stored' | 'received' = 'stored',
 ): Verdict {
   const missing = missingMajority(configurations, voters);
   if (missing === null) {
     return null;
   }
-  const sentence = `${node} is leader of term ${term}, but ${describeReplicas(voters, evidence)} a vote for it: no majority of ${missing}`;
+  const votes =
+    evidence === 'stored'
+      ? `${describeReplicas(voters, evidence)} a vote for it`
+      : `it has received ${voters.length === 0 ? 'no vote' : `votes only from ${formatList(voters.toSorted())}`}`;
+  const sentence = `${node} is leader of term ${term}, but ${votes}: no majority of ${missing}`;
   return { rule: 'vote-majority', nodes: [node], sentence, term };
 }
 

@@ -3,13 +3,22 @@
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
+import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
+import { isPlainAction } from '../checker/health/actions.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { missedTargets, notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { checkedTraces } from '../checker/protocol.ts';
-import { abbreviate, type CheckerResult, checkOutcome, formatList, type Results } from '../checker/verdict.ts';
+import {
+  type CheckerResult,
+  checkOutcome,
+  countAnomalies,
+  formatList,
+  type HardCaseRecord,
+  type Results,
+} from '../checker/verdict.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { outOfTime } from '../history/event-values.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
@@ -20,7 +29,7 @@ import type { RunData } from './input.ts';
 
 /** A run in a few lines, for people. The wording may change. */
 export interface RunDigest {
-  /** Such as `14 partitions of 6 shapes, 11 elections, slowest failover 0.7 s`. */
+  /** Such as `7 of 7 hard cases reached, 2 other faults, 11 elections, slowest failover 0.7 s`. */
   readonly activity: string;
   /** A line for each guarantee. The health checks that passed share the last one. */
   readonly checks: readonly {
@@ -48,7 +57,8 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
   const untested = untestedFaults(test.options, results);
   const unlisted = untested.filter((kind) => test.options.system.unlistedNemeses?.includes(kind));
   const kinds = untested.filter((kind) => !unlisted.includes(kind));
-  const unlistedGap = unlisted.length === 0 ? [] : [`the faults that are not in survives (${unlisted.join(', ')})`];
+  const unlistedGap =
+    unlisted.length === 0 ? [] : [`faults that the system does not list in "survives" (${unlisted.join(', ')})`];
   return {
     activity: describeActivity(run, episodes),
     checks: checkLines(run),
@@ -56,41 +66,45 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     missedCases: describeMissedCases(results),
     // A script has few faults by design.
-    notTested: test.options.script === null ? [...untestedSituations(run, missed), ...kinds, ...unlistedGap] : [],
+    notTested:
+      test.options.script === null
+        ? [...untestedSituations(run, missed), ...kinds.map((kind) => `${kind} faults`), ...unlistedGap]
+        : [],
     nextCommand: nextCommand(test, kinds),
   };
 }
 
+/** Counts episodes, as the lines above it do: the faults within a hard case are not counted. */
 function describeActivity({ results: { faults, hardCases = [] }, operations }: RunData, episodes: readonly Episode[]) {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
+  const plain = episodes.flatMap((episode) => (episode.isHardCase ? [] : (faults[episode.faults[0]!] ?? [])));
+  const attempts = episodes.length - plain.length;
+  const actions = faults.filter(isPlainAction).length;
   const parts = [
-    describeFaults(faults),
-    planned > 0 && `${reached} of ${plural(planned, 'hard case')}`,
+    planned > 0 &&
+      `${reached} of ${plural(planned, 'hard case')} reached${attempts > reached ? ` in ${plural(attempts, 'try', 'tries')}` : ''}`,
+    (attempts === 0 || plain.length > 0) && describeFaults(plain, attempts > 0 ? 'other ' : ''),
+    actions > 0 && plural(actions, 'operator action'),
     elections > 0 && plural(elections, 'election'),
     failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
   ];
   return parts.filter((part) => part !== false).join(', ');
 }
 
-function describeFaults(faults: Results['faults']): string {
-  const [kind, ...others] = new Set(faults.map(({ nemesis }) => nemesis));
+function describeFaults(faults: Results['faults'], prefix: string): string {
+  const [kind, ...others] = new Set(faults.map(({ nemesis, action }) => action?.fault ?? nemesis));
   if (kind === undefined) {
     return 'no faults';
   }
   const idle = faults.filter(({ effective }) => !effective).length;
   const note = idle === 0 ? '' : ` (${formatCount(idle)} with no effect seen)`;
   if (others.length > 0) {
-    return `${plural(faults.length, 'fault')} of ${others.length + 1} kinds${note}`;
+    return `${plural(faults.length, `${prefix}fault`)} of ${others.length + 1} kinds${note}`;
   }
-  const effects = faults.flatMap((fault) => fault.effects ?? []);
-  const shapes = new Set(effects.flatMap((effect) => (effect.kind === 'cut' ? (effect.shape ?? []) : [])));
-  if (shapes.size === 0) {
-    return plural(faults.length, `${kind} fault`) + note;
-  }
-  return `${plural(faults.length, kind)}${shapes.size > 1 ? ` of ${shapes.size} shapes` : ''}${note}`;
+  return plural(faults.length, `${prefix || `${kind} `}fault`) + note;
 }
 
 /** The checks of a run's health, with their words in the shared line. Some go without saying. */
@@ -102,9 +116,9 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
   ['errors', 'errors'],
   ['shutdowns', 'graceful shutdown'],
   ['subscriptions', 'subscriptions'],
-  ['logs', 'logs'],
+  ['logs', "the nodes' log output"],
   ['faults', null],
-  ['guards', null],
+  ['sanity', null],
 ]);
 
 function checkLines({ test, results, operations }: RunData): CheckLine[] {
@@ -119,34 +133,68 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
     if (outcome === 'untested' && name === 'progress') {
       continue;
     }
-    if (outcome === true && word !== undefined && !check.hasCaveat) {
+    const isClean = outcome === true && !check.hasCaveat;
+    if (isClean && name === 'recovery' && finalRestartIndex(operations) >= 0) {
+      const event = hasFinalPowerCut(operations) ? 'power cut' : 'restart';
+      lines.push({ outcome, name, text: `the system served clients again, also after a final ${event} of all nodes` });
+    } else if (isClean && word !== undefined) {
       passed.push(...(word === null ? [] : [word]));
-    } else if (outcome === true && name === 'total-order' && check.stats?.['endReads'] !== undefined) {
+    } else if (name === 'total-order' && check.stats?.['endReads'] !== undefined) {
       lines.push(...totalOrderLines(check, operations));
     } else {
       lines.push({ outcome, name, text: check.reason });
     }
   }
-  if (passed.includes('recovery') && finalRestartIndex(operations) >= 0) {
-    passed.push(hasFinalPowerCut(operations) ? 'final power cut' : 'final restart');
-  }
   const health = { outcome: true, name: 'health', text: `checked: ${passed.join(', ')}` };
   return passed.length === 0 ? lines : [...lines, health];
 }
 
-/** One checker proves three guarantees. */
-function totalOrderLines({ stats = {} }: CheckerResult, operations: readonly Operation[]): CheckLine[] {
+/** The other anomalies of the total-order checker violate the order itself. */
+const violatedGuarantees: ReadonlyMap<string, string> = new Map([
+  ['stale-read', 'linearizability'],
+  ['not-converged', 'convergence'],
+]);
+
+/**
+ * One checker proves three guarantees. If one is violated, another still holds only if the order is
+ * intact and every node's log was read to its end.
+ */
+function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
+  const { valid, reason, anomalies, unlisted = {}, stats = {} } = check;
+  const violations = new Map<string, string[]>();
+  for (const kind of new Set(anomalies.map((anomaly) => anomaly.kind))) {
+    const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
+    addToList(violations, violatedGuarantees.get(kind) ?? 'total-order', countAnomalies(kind, count));
+  }
+
+  const isComplete = valid !== 'unknown' && stats['missing'] === 0 && stats['acknowledged'] !== 0;
+  const line = (name: string, text: string): CheckLine => {
+    const found = violations.get(name);
+    if (found !== undefined) {
+      return { outcome: false, name, text: found.join(', ') };
+    }
+    if (violations.has('total-order')) {
+      return { outcome: 'unknown', name, text: 'no verdict, because the total order is violated' };
+    }
+    if (valid === true || isComplete) {
+      return { outcome: true, name, text };
+    }
+    return {
+      outcome: 'unknown',
+      name,
+      text: valid === false ? 'no violation was found, but some logs are incomplete' : reason,
+    };
+  };
+
   const nodes = plural(Number(stats['nodes']), 'node');
   const messages = plural(Number(stats['acknowledged']), 'acknowledged message');
   const reads = Number(stats['endReads']);
   const deposed = countDeposedReads(operations);
-  const note = deposed === 0 ? '' : `; ${plural(deposed, 'attempt')} at a deposed leader`;
+  const note = deposed === 0 ? '' : `; clients tried ${plural(deposed, 'read')} on an already replaced leader`;
   return [
-    { outcome: true, name: 'total-order', text: `${messages}, in one order on ${nodes}` },
-    ...(reads === 0
-      ? []
-      : [{ outcome: true, name: 'linearizability', text: `${plural(reads, 'read')}, none stale${note}` }]),
-    { outcome: true, name: 'convergence', text: 'every node delivered all of the messages' },
+    line('total-order', `${messages}, in one order on ${nodes}`),
+    ...(reads === 0 ? [] : [line('linearizability', `${plural(reads, 'read')}, none stale${note}`)]),
+    line('convergence', 'every node delivered all of the messages'),
   ];
 }
 
@@ -176,16 +224,25 @@ function countDeposedReads(operations: readonly Operation[]): number {
 /** Gives the reason of each case's last whole attempt. Cases with the same reason share a line. */
 function describeMissedCases({ hardCases = [] }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
-  const reasons = new Map<string, string>();
-  for (const { name, outcome, faults } of hardCases) {
-    if (!reached.has(name) && (outcome !== outOfTime || !reasons.has(name))) {
-      reasons.set(name, outcome === outOfTime && faults.length === 0 ? `never played, because ${outcome}` : outcome);
+  const attempts = new Map<string, HardCaseRecord>();
+  for (const attempt of hardCases) {
+    if (!reached.has(attempt.name) && (attempt.outcome !== outOfTime || !attempts.has(attempt.name))) {
+      attempts.set(attempt.name, attempt);
     }
   }
-  return [...new Set(reasons.values())].map((reason) => {
-    const names = [...reasons.keys()].filter((name) => reasons.get(name) === reason);
-    const isAll = reached.size === 0 && names.length === reasons.size && names.length > 1;
-    return `${isAll ? 'all hard cases' : formatList(names)}: ${reason}`;
+
+  const titlesByReason = new Map<string, string[]>();
+  for (const { title, outcome } of attempts.values()) {
+    addToList(titlesByReason, outcome, `"${title}"`);
+  }
+  return [...titlesByReason].map(([reason, titles]) => {
+    if (titles.length === 1) {
+      return `the hard case ${titles[0]}, because ${reason}`;
+    }
+    const isAll = reached.size === 0 && titles.length === attempts.size;
+    return isAll
+      ? `all hard cases, because ${reason}`
+      : `${titles.length} hard cases, because ${reason}: ${formatList(titles)}`;
   });
 }
 
@@ -201,8 +258,8 @@ function untestedSituations({ test, results, operations }: RunData, missed: read
     ...unavailableNames(results),
     ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
     ...subjects,
-    ...(progress?.untested === true ? ['availability'] : []),
-    ...(missed.length > 0 ? ['each fault on every node'] : []),
+    ...(progress?.untested === true ? ['availability under faults'] : []),
+    ...(missed.length > 0 ? ['some kinds of fault on some nodes'] : []),
   ];
 }
 
@@ -243,5 +300,6 @@ const maxNamedGaps = 4;
 
 /** Names the first few gaps, and the command. */
 export function describeNotTested({ notTested, nextCommand }: Pick<RunDigest, 'notTested' | 'nextCommand'>): string {
-  return `${formatList(abbreviate(notTested, maxNamedGaps, String))}; try \`${nextCommand}\``;
+  const rest = notTested.length > maxNamedGaps ? [`and ${plural(notTested.length - maxNamedGaps, 'other gap')}`] : [];
+  return `${[...notTested.slice(0, maxNamedGaps), ...rest].join(', ')}; try \`${nextCommand}\``;
 }

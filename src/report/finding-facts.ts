@@ -52,13 +52,14 @@ function describePeriod(times: readonly number[]): string | null {
   return first === last ? first : `${first} to ${last}`;
 }
 
-function describeFaults({ faults }: Results, finding: Finding): string | null {
+function describeFaults(results: Results, finding: Finding): string | null {
+  const { faults } = results;
   if (faults.length === 0 || finding.operations.length === 0) {
     return null;
   }
   const names = nameFaults(faults, finding.faults);
   if (names === '') {
-    return describeNoFault(faults, finding);
+    return describeNoFault(results, finding);
   }
   return finding.precedesFaults ? `${names}; also seen without a fault` : names;
 }

@@ -20,5 +20,6 @@ export function kindOf({
  * the kind decides which checks apply.
  */
 export function describeKind(system: Pick<SystemDefinition, 'kind' | 'status'>): string {
-  return system.kind ?? `${kindOf(system)} (default \`kind\`)`;
+  const phrase = `tested as a ${kindOf(system) === 'service' ? 'service' : 'replicated system'}`;
+  return system.kind === undefined ? `${phrase}; to change that, set \`kind\` in its definition` : phrase;
 }

@@ -26,7 +26,7 @@ test('a false verdict outweighs unknown, and unknown outweighs true', () => {
 test('every checker counts, and the summary gives the first anomaly', () => {
   const results = analyzeHistory(succeeding().history, { a: () => good, recovery: () => bad });
   expect(results).toMatchObject({ valid: false, anomalies: [lost], summary: `3 writes were lost. ${lost.sentence}` });
-  expect(Object.keys(results.checkers)).toEqual(['a', 'recovery', 'guards']);
+  expect(Object.keys(results.checkers)).toEqual(['a', 'recovery', 'sanity']);
 });
 
 test('the summary states what was proved, or why the verdict is unknown', () => {
@@ -99,7 +99,7 @@ test.each([
   })();
   const results = analyzeStream(taken, 'a', checker);
   expect(results).toEqual(analyzeHistory(history, { a: checker }));
-  expect(results.checkers['guards']?.stats).toMatchObject({ succeeded: 3, attempted: 3 });
+  expect(results.checkers['sanity']?.stats).toMatchObject({ succeeded: 3, attempted: 3 });
 });
 
 test('counts operations by name, by outcome, and during faults', () => {

@@ -146,18 +146,20 @@ describe('findings', () => {
   });
 
   it.each([
-    ['stale', [1, 13], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
-    ['lost', [0, 1], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
-    ['hang', [0], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
-    ['no-recovery', [13], '; the last one before: F2 (pause)'],
+    ['stale', [1, 13], '; while it developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
+    ['lost', [0, 1], '; while it developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
+    ['hang', [0], '; while it developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
+    ['no-recovery', [13], '; the last one before it: at 3.0 s, pause .*'],
     ['duplicated', [0, 1], ''],
   ])('of kind %s name the faults near them if none was active', (kind, operations, expected) => {
     const faults = [...fault('kill', 1, 2, ['n1']), ...fault('pause', 3, 4, ['n1'])];
     const history = historyOf(...call(0), ...faults, ...call(10), ...call(20));
     const anomalies = [{ kind, sentence: '', operations }];
     const results = analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies }) });
-    const texts = results.findings.map((finding) => describeNoFault(results.faults, finding));
-    expect(texts).toEqual([`none at that time${expected}`]);
+    const texts = results.findings.map((finding) => describeNoFault(results, finding));
+    expect(texts).toEqual([
+      expect.stringMatching(new RegExp(`^none was active at the time of the anomaly${expected}$`)),
+    ]);
     expect(results.findings[0]?.precedesFaults ?? false).toBe(expected === '');
   });
 

@@ -130,7 +130,7 @@ describe('a swarm', () => {
     const server = serverOf("console.log('checksum mismatch', Math.random()); const extra = () => 0;");
     const { stdout, stderr } = await withService({ 'server.cjs': server }, (args) => run([...args, '--seeds', '2']));
     expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(/checksum mismatch .*ignorePatterns\) \(2 runs/);
-    expect(stdout + stderr).toContain('service (default `kind`)');
+    expect(stdout + stderr).toContain('tested as a service');
   });
 
   it('shows the warnings of its runs', { tags: 'slow' }, async () => {

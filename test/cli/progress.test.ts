@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
+import { EpisodePrinter } from '../../src/cli/print-episodes.ts';
 import { describeStatus, progressPrinter } from '../../src/cli/print-progress.ts';
 import { Terminal } from '../../src/cli/terminal.ts';
 
@@ -36,4 +37,14 @@ it('leaves the final counts of a swarm to its verdict', () => {
     print({ type: 'swarm', counts: { ...new SwarmTally(2, []).counts(), completed }, failure: null });
   }
   expect(setStatus.mock.calls.flat()).toEqual(['1 of 2 runs done', '']);
+});
+
+it('lets the repeats of a fault share a line, before the next kind of fault', () => {
+  const texts: string[] = [];
+  const printer = new EpisodePrinter({ logClauses: (_, text) => void texts.push(text) });
+  for (const [index, kind] of [...Array<string>(9).fill('kill'), 'pause'].entries()) {
+    printer.add([{ startNs: index * 1e9, kind, title: kind, outcome: '', stallNs: 0 }]);
+  }
+  const titles = texts.filter((_, index) => index % 2 === 0);
+  expect(titles).toEqual(['kill', 'kill', 'kill', expect.stringContaining('6 more times, until 8.0 s'), 'pause']);
 });

@@ -41,7 +41,7 @@ it('prints each finding and failed check once, the figures, and last the report'
     for (const [name, { valid }] of Object.entries(checkers)) {
       expect(stdout.includes(`\n  ✗ ${name} `)).toBe(valid === false);
     }
-    expect(stdout.match(/✓/g)).toHaveLength(1);
+    expect(text).toMatch(/✗ total-order .* [✗?] linearizability .* [✗?] convergence /);
     expect(text).toContain(`operations: ${stats.operations} (${stats.ok} ok, ${stats.fail} failed,`);
     expect(widerThan(70, stdout)).toEqual([]);
     expect(stdout).toMatch(/\n {2}reproduce: +raft-chaos run .* --rate 30\n {2}report: +\S+report\.html\n$/);
@@ -58,17 +58,17 @@ it('reports each fault in the words of the report, and then gives a short verdic
     const { faults }: CheckedRun = JSON.parse(readFileSync(join(runs, 'latest/results.json'), 'utf8'));
     const report = readFileSync(join(runs, 'latest/report.html'), 'utf8');
 
-    const lines = [...stderr.matchAll(/^ +[\d.]+ s {2}isolate the leader (n\d) +(.*)$/gm)];
+    const lines = [...stderr.matchAll(/^ +[\d.]+ s {2}isolate the leader (n\d)\n +→ (.*)$/gm)];
     expect(lines.map(([, node]) => node)).toEqual(faults.map(({ leader }) => leader));
-    expect(lines[0]?.[2]).toMatch(new RegExp(`^${faults[1]?.leader} elected in .*${faults[0]?.leader}`));
+    expect(lines[0]?.[2]).toMatch(new RegExp(`^${faults[1]?.leader} took over in .*${faults[0]?.leader}`));
     for (const [, , outcome] of lines) {
       expect(report).toContain(`>${outcome}</td>`);
     }
-    expect(stdout).toMatch(new RegExp(`^VALID +${faults.length} partitions, \\d elections, slowest failover`));
+    expect(stdout).toMatch(new RegExp(`^VALID +${faults.length} partition faults, \\d elections, slowest failover`));
     expect(stdout.match(/not tested.*/g)).toEqual([expect.stringContaining('`raft-chaos run')]);
     const [errors = ''] = /^ {2}errors:.*\n(?: {3}.*\n)*/m.exec(stdout) ?? [];
     expect(errors.match(/\d ×/g)?.length).toBeLessThanOrEqual(3);
-    expect(linesOf(stdout.replace(errors, '')).length).toBeLessThanOrEqual(10);
+    expect(linesOf(stdout.replace(errors, '')).length).toBeLessThanOrEqual(11);
   });
 });
 

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { findEpisodes } from '../../src/checker/episodes.ts';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
+import { findEpisodes, nameEpisodes } from '../../src/checker/episodes.ts';
+import { countFaultsAndActions, describePlainActions } from '../../src/checker/health/actions.ts';
 import { EpisodeFeed } from '../../src/controller/episode-feed.ts';
 import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
 import { eventsOf } from '../../src/history/events.ts';
@@ -40,11 +42,11 @@ const history = [
 
 it('reports overlapping faults, hard cases, and faults of systems without a leader', () => {
   expect(findEpisodes(history).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
-    ['kill n4', '0 ok, 0 failed, 0 unknown', null],
-    ['kill the leader n1', 'n2 elected in 0.5 s; n1 caught up in 0.3 s', 0.5e9],
-    ['n3 lags', 'not reached: no leader', null],
+    ['kill n4', 'no request ended meanwhile', null],
+    ['kill the leader n1', 'n2 took over in 0.5 s; n1 caught up 0.3 s after the heal', 0.5e9],
+    ['hard case: n3 lags', 'not reached, because no leader', null],
     ['kill db', 'nothing succeeded for 2.0 s', null],
-    ['kill the leader n1', 'no effect seen; 2 ok, 0 failed, 0 unknown', null],
+    ['kill the leader n1', 'no effect seen; requests meanwhile: 2 ok, 0 failed, 0 unknown', null],
   ]);
 });
 
@@ -53,14 +55,32 @@ it('reports the writes that a power cut has lost', () => {
   const lostWrites = { n1: 12, n2: 0 };
   const cut = [...span(1, 1, 'start-power', value), ...span(2, 2, 'stop-power', { ...value, lostWrites })];
   const [episode] = findEpisodes(cut.map((operation, index) => ({ ...operation, index })));
-  expect(episode?.outcome).toMatch(/^n1 lost or tore 12 unsynced writes so far;/);
+  expect(episode?.outcome).toMatch(/12 unsynced disk writes on n1;/);
 });
 
-it('reports the same while the history grows, each episode once', () => {
+it('reports the same while the history grows, each episode once and in the order of time', () => {
   const feed = new EpisodeFeed();
   const streamed = history.flatMap((_, index) => feed.take(history.slice(0, index + 1), { isComplete: false }));
-  expect(findEpisodes(history)).toMatchObject(streamed.sort((a, b) => a.startNs - b.startNs));
+  expect(findEpisodes(history)).toMatchObject(streamed);
   expect(feed.take(history, { isComplete: true })).toEqual([]);
+});
+
+it('names a fault within a hard case by that case', () => {
+  expect(nameEpisodes(analyzeHistory(history, {}), [4])).toEqual(['at 11.0 s, hard case: n3 lags']);
+});
+
+it("counts an operator's action as a fault only if a fault interrupts it", () => {
+  const action = { name: 'snapshot', node: 'n1' };
+  const records = [
+    kill(1, 2, 'n1', { action }),
+    kill(3, 4, 'n1', { action }),
+    kill(5, 6, 'n1', { action: { ...action, fault: 'kill' } }),
+  ];
+  const operations = records.flat().map((operation, index) => ({ ...operation, index }));
+  const { faults } = analyzeHistory(operations, {});
+  expect(findEpisodes(operations)).toMatchObject([{ startNs: 5e9 }]);
+  expect(countFaultsAndActions(faults)).toBe('1 fault and 2 operator actions');
+  expect(describePlainActions(faults)).toEqual(['the operator action "snapshot" ran 2 times on n1']);
 });
 
 it('records elections and catching up, but neither the first leader nor the usual lag', () => {

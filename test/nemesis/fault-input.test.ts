@@ -25,7 +25,7 @@ it('scheduled faults start on time, may overlap, and resolve the leader when the
   const [isolated, killed, oneWay] = results.faults;
   expect(isolated).toMatchObject({ nemesis: 'partition', hit: [isolated?.leader], effective: true });
   expect(killed).toMatchObject({ nemesis: 'kill', hit: ['n2', 'n3'], effective: true });
-  expect(oneWay).toMatchObject({ description: 'n1 ↛ n2 n3 n4 n5', effective: true });
+  expect(oneWay).toMatchObject({ description: 'n1 cannot send to n2 n3 n4 n5', effective: true });
   expect(results.faults.map(({ startTime }) => Math.round(startTime / 1e9))).toEqual([2, 4, 7]);
   const durationsMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);
   for (const [index, duration] of [3000, 1500, 1000].entries()) {

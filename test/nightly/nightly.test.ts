@@ -292,7 +292,7 @@ describe('triage', () => {
     evidence: [],
     operations: [],
   };
-  const guards = { valid: 'unknown', reason: '', anomalies: [], stats: { succeeded: 9 } } as const;
+  const sanity = { valid: 'unknown', reason: '', anomalies: [], stats: { succeeded: 9 } } as const;
   const idleRun = {
     workload: 'set',
     seed: 1,
@@ -304,7 +304,7 @@ describe('triage', () => {
     valid: 'unknown',
   } as const;
   it.each([
-    ['in Docker', { valid: 'unknown', faults: [idleFault], checkers: { guards } }],
+    ['in Docker', { valid: 'unknown', faults: [idleFault], checkers: { sanity } }],
     ['in a swarm', { completed: 1, interrupted: false, notValid: [idleRun], excusedSeeds: [1] }],
   ] as const)('only warns of faults without an effect %s, unless they were chosen or all', (_, result) => {
     const idle = [1, 2, 3].map(() => batch('a', 0, [], summarizeBatch(result, test('a'), '')));

@@ -16,6 +16,25 @@ it('says which untested faults no seed would inject', () => {
   const run = validRun(1);
   const options = { ...run.test.options, system: { ...run.test.options.system, unlistedNemeses: ['disk', 'clock'] } };
   expect(digestOf({ ...run, test: { ...run.test, options } }).notTested).toContain(
-    'the faults that are not in survives (disk, clock)',
+    'faults that the system does not list in "survives" (disk, clock)',
   );
 });
+
+it.each([
+  [true, [], 0, [true, true, true]],
+  ['unknown', [], 0, ['unknown', 'unknown', 'unknown']],
+  [false, ['lost'], 0, [false, 'unknown', 'unknown']],
+  [false, ['stale-read'], 0, [true, false, true]],
+  [false, ['stale-read'], 5, ['unknown', false, 'unknown']],
+  [false, ['not-converged'], 5, ['unknown', 'unknown', false]],
+] as const)(
+  'lists the same guarantees if the verdict is %s, with %j and %i unread',
+  (valid, kinds, missing, outcomes) => {
+    const run = validRun(1);
+    const anomalies = kinds.map((kind) => ({ kind, sentence: '', operations: [] }));
+    const check = { valid, reason: '', anomalies, stats: { acknowledged: 9, nodes: 3, endReads: 9, missing } };
+    const { checks } = digestOf({ ...run, results: { ...run.results, checkers: { 'total-order': check } } });
+    expect(checks.map(({ name }) => name)).toEqual(['total-order', 'linearizability', 'convergence']);
+    expect(checks.map(({ outcome }) => outcome)).toEqual(outcomes);
+  },
+);

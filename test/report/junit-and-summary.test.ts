@@ -76,7 +76,7 @@ describe('summary.md', () => {
 
   it('gives the faults and the related anomalies of a finding', () => {
     const text = renderSummary(lostRun());
-    expect(text).toMatch(/Faults then.*F1.*F2.*\n.*Related.*1 split-brain/);
+    expect(text).toMatch(/Faults then.*F1.*F2.*\n.*Related.*1 conflict/);
   });
 
   it('gives the reasons of inconclusive checkers', () => {

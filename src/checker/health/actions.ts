@@ -1,8 +1,9 @@
 // Reads how the operator's actions went. One that fails is no anomaly, but it tests nothing.
 
+import { plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { FaultRecord } from '../verdict.ts';
+import { type FaultRecord, formatList } from '../verdict.ts';
 
 /** Reads the action of a fault, if it has one, from the two records of its injection. */
 export function readAction(invocation: Operation, completion: Operation | null): FaultRecord['action'] {
@@ -19,6 +20,30 @@ export function readAction(invocation: Operation, completion: Operation | null):
     reached: reached === true,
     point: typeof point === 'string' ? point : undefined,
   };
+}
+
+/** An action is recorded as faults are, but it is a fault only if one was injected inside it. */
+export function isPlainAction({ action }: FaultRecord): boolean {
+  return action !== undefined && action.fault === undefined;
+}
+
+/** Counts the two apart, as in `11 faults and 90 operator actions`. */
+export function countFaultsAndActions(records: readonly FaultRecord[]): string {
+  const actions = records.filter(isPlainAction).length;
+  const faults = plural(records.length - actions, 'fault');
+  return actions === 0 ? faults : `${faults} and ${plural(actions, 'operator action')}`;
+}
+
+/** Returns one sentence for all the times that each action ran without a fault inside it. */
+export function describePlainActions(records: readonly FaultRecord[]): string[] {
+  const all = records.filter(isPlainAction).flatMap(({ action }) => action ?? []);
+  return [...new Set(all.map(({ name }) => name))].map((name) => {
+    const runs = all.filter((run) => run.name === name);
+    const nodes = formatList([...new Set(runs.map(({ node }) => node))].sort());
+    const failures = runs.filter(({ error }) => typeof error === 'string').length;
+    const note = failures === 0 ? '' : `, and failed ${plural(failures, 'time')}`;
+    return `the operator action "${name}" ran ${plural(runs.length, 'time')} on ${nodes}${note}`;
+  });
 }
 
 export function actionWarnings(faults: readonly FaultRecord[]): readonly string[] {

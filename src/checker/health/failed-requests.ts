@@ -1,10 +1,10 @@
 // The operations that ended in an error, each joined with what its server knows about it, and
 // their grouping for summaries.
 
-import { formatCount } from '../../base/format.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
-import { abbreviate, type ErrorGroup } from '../verdict.ts';
+import type { ErrorGroup } from '../verdict.ts';
 
 /** An error as PostgreSQL sent it. */
 export interface DatabaseError {
@@ -214,14 +214,16 @@ export function describeErrors(
 ): string[] {
   const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
   const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
-  return abbreviate(sorted, maxListedErrors[kind], (group) => {
+  const lines = sorted.slice(0, maxListedErrors[kind]).map((group) => {
     const { message, example, source, count, afterFinalRestart: late, seed } = group;
-    const prefix = example !== undefined && count > 1 ? 'e.g. ' : '';
+    const suffix = example !== undefined && count > 1 ? ', or similar' : '';
     const parts = [
-      `${formatCount(count)} × ${prefix}${describeError({ message: example ?? message, source })}`,
+      `${formatCount(count)} × ${describeError({ message: example ?? message, source })}${suffix}`,
       late !== undefined && `${late === count ? 'all' : formatCount(late)} after the final restart began`,
       seed !== undefined && `first with seed ${seed}`,
     ];
     return parts.filter((part) => part !== false).join('; ');
   });
+  const rest = sorted.length - lines.length;
+  return rest === 0 ? lines : [...lines, `and ${plural(rest, 'other kind')} of error`];
 }

@@ -17,7 +17,7 @@ const faultVerbs: Readonly<Record<string, string>> = {
   pause: 'paused',
   kill: 'killed',
   'delete-pod': 'deleted',
-  membership: 'left out',
+  membership: 'removed or demoted',
 };
 
 /** The longest pause between two polls of a node's role, and how long a poll may take. */
@@ -53,7 +53,8 @@ export function coverageWarnings(
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
   const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
     const isEffective = faults.some((fault) => fault.nemesis === nemesis && fault.effective);
-    return isEffective ? missedTargets(nodes, faults, history, [nemesis]) : [`no ${nemesis} fault took effect`];
+    const gap = faults.some((fault) => fault.nemesis === nemesis) ? 'took effect' : 'was injected';
+    return isEffective ? missedTargets(nodes, faults, history, [nemesis]) : [`no ${nemesis} fault ${gap}`];
   });
 
   if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown(faults, findLeaderships(history))) {
@@ -172,12 +173,12 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
     },
     {
       applies: restartIndex < 0 && finalRestart === 'all',
-      subject: 'final restart',
+      subject: 'a final restart of all nodes',
       advice: ': it needs a complete run in which no disk was damaged',
     },
     {
       applies: isPolled && finalRestart !== 'all',
-      subject: 'final restart',
+      subject: 'a final restart of all nodes',
       advice: ': --final-restart all',
     },
   ];

@@ -1,7 +1,7 @@
 import { isNumber, isRecord, isText, isTexts, recordOf } from '../../base/value-checks.ts';
 import { effectsOf, faultEventOf } from '../../history/fault-events.ts';
 import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
-import type { FaultRecord } from '../verdict.ts';
+import { type FaultRecord, formatList } from '../verdict.ts';
 import { readAction } from './actions.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 
@@ -34,6 +34,16 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
     }
   }
   return [...starts].map(([name, start]) => toFaultRecord(start, stops.get(name) ?? null));
+}
+
+/** Says what a fault did, such as `isolate the leader n5`. */
+export function faultTitle({ nemesis, description, title, verb, hit = [], leader }: FaultRecord): string {
+  const others = hit.filter((node) => node !== leader).sort();
+  const hitsLeader = others.length < hit.length;
+  if (verb !== undefined && hit.length > 0) {
+    return `${verb} ${formatList(hitsLeader ? [...others, `the leader ${leader}`] : others)}`;
+  }
+  return `${title ?? `${nemesis} ${description}`}${hitsLeader ? ` (${leader} is the leader)` : ''}`;
 }
 
 /**

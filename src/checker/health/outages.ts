@@ -9,6 +9,7 @@
 import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
+import { nameEpisodes } from '../episodes.ts';
 import type { TimeList } from '../time-list.ts';
 import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
 import { mayHaveEffect } from './faults.ts';
@@ -74,12 +75,13 @@ export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly num
  * Says that no fault was active at the time of a finding, and names those that may have caused it
  * nevertheless.
  */
-export function describeNoFault(faults: readonly FaultRecord[], { nearby }: Finding): string {
+export function describeNoFault(results: Results, { nearby }: Finding): string {
   if (nearby === undefined) {
-    return 'none at that time';
+    return 'none was active at the time of the anomaly';
   }
-  const label = nearby.when === 'between' ? 'while the anomaly developed' : 'the last one before';
-  return `none at that time; ${label}: ${nameFaults(faults, nearby.faults)}`;
+  const label = nearby.when === 'between' ? 'while it developed' : 'the last one before it';
+  const names = abbreviate(nameEpisodes(results, nearby.faults), 3, String);
+  return `none was active at the time of the anomaly; ${label}: ${names.join('; ')}`;
 }
 
 /**

@@ -1,8 +1,9 @@
 import { join, posix } from 'node:path';
 import { asChaosError } from '../../base/errors.ts';
-import { formatCount, plural } from '../../base/format.ts';
+import { formatCount } from '../../base/format.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import { describeOperationCounts } from '../../checker/figures.ts';
+import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { readResults, runFiles } from '../../controller/store/run-folder.ts';
 import { findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
@@ -64,7 +65,7 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
     if (results === null) {
       return { valid: null, headline: 'not checked' };
     }
-    const size = `${plural(results.faults.length, 'fault')} · ${describeOperationCounts(results.stats)}`;
+    const size = `${countFaultsAndActions(results.faults)} · ${describeOperationCounts(results.stats)}`;
     return { valid: results.valid, headline: headlineOf(results), size };
   } catch (error) {
     return { valid: null, headline: asChaosError(error, folder).message };

@@ -7,6 +7,7 @@ import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
+import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { closingWarnings } from '../../checker/health/closing.ts';
 import {
   type CrashOrigins,
@@ -311,7 +312,7 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
     };
   }
   if (count > 0) {
-    const reason = `${plural(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;
+    const reason = `the run had ${countFaultsAndActions(faults)}`;
     return missedCount === 0
       ? { valid: true, reason, anomalies: [] }
       : { valid: true, reason: `${reason}, but ${missed}`, hasCaveat: true, anomalies: [] };

@@ -137,7 +137,9 @@ export class LeaderSearch {
     const nodes = this.#order.toSorted().sort((a, b) => rank(a) - rank(b));
     const parts = nodes.map((node) => {
       const earlier = responses.has(node) ? undefined : this.#lastErrors.get(node);
-      return earlier ? `${node}, earlier: ${earlier}` : `${node}: ${responses.get(node) ?? 'not responding'}`;
+      return earlier
+        ? `${node}, to an earlier request: ${earlier}`
+        : `${node}: ${responses.get(node) ?? 'not responding'}`;
     });
     return { type: 'fail', error: { code: 'no-leader', message: `found no leader (${parts.join('; ')})` } };
   }

@@ -132,9 +132,10 @@ export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): numb
   return finishesCases && script === null ? Math.max(timeLimitMs, maxExtendedLoadMs) : timeLimitMs;
 }
 
-/** Such as `30 s`, or `30 to 240 s` if the load lasts until its hard cases are done. */
+/** Says how long the load lasts, and how much longer its hard cases may take. */
 export function describeDuration(spec: RunSpec): string {
-  return `${[...new Set([spec.timeLimitMs / 1000, maxLoadMs(spec) / 1000])].join(' to ')} s`;
+  const extension = maxLoadMs(spec) > spec.timeLimitMs ? ` (up to ${maxLoadMs(spec) / 1000} s for hard cases)` : '';
+  return `${spec.timeLimitMs / 1000} s${extension}`;
 }
 
 /** Such as `5 nodes in Docker`. */

@@ -553,19 +553,20 @@ class Recorder {
     const { system, workload, seed } = options;
     const facts = [
       system.name,
-      describeKind(this.#cluster.system),
       describeNodes(options),
-      workload.name,
+      `${workload.name} workload`,
       describeDuration(options),
       `seed ${seed}`,
     ];
+    const definition = this.#cluster.system;
+    const kindNote = definition.kind === undefined ? `\n${system.name} is ${describeKind(definition)}` : '';
     this.#request.onProgress({
       phase: this.#phase,
-      detail: this.#phase === 'running' ? facts.join(' · ') : '',
+      detail: this.#phase === 'running' ? facts.join(' · ') + kindNote : '',
       waitingFor: redact(this.#waitingFor),
       elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
       counts: this.#counters.counts,
-      fault: redact(this.#counters.faults.join(', ')),
+      fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),
       episodes: hasNews ? this.#episodes.take(this.operations ?? [], { isComplete }) : [],
     });

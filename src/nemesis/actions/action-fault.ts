@@ -91,7 +91,7 @@ function plainAction(target: ActionTarget, cluster: Cluster): Fault {
   const description = `${target.action} on ${target.node}`;
   return {
     description,
-    title: description,
+    title: `run the operator action "${target.action}" on ${target.node}`,
     effects: [{ kind: 'custom', nodes: [target.node] }],
     action: { name: target.action, node: target.node },
     leavesQuorum: true,
@@ -186,10 +186,9 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
     return { ...healed, evidence: [...healed.evidence, ...evidenceOf(target, await pending).evidence] };
   };
 
-  const title = `${target.action} on ${target.node}, ${fault} ${node}`;
   return {
-    description: `${title}: ${when} ${numbered}`,
-    title,
+    description: `${target.action} on ${target.node}, ${fault} ${node}: ${when} ${numbered}`,
+    title: `${inner.verb ?? fault} ${node} during the operator action "${target.action}" on ${target.node}`,
     effects: [{ kind: 'custom', nodes: [target.node] }, ...inner.effects],
     action: { name: target.action, node: target.node, fault, point: `${when} ${abbreviateEvent(numbered)}` },
     leavesQuorum: inner.leavesQuorum,

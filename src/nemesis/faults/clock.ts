@@ -8,7 +8,6 @@ import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
-import { fitTitle } from '../../checker/episodes.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { nodeStatus } from '../../cluster/status.ts';
 import { isComposeProject } from '../../system/image.ts';
@@ -89,12 +88,11 @@ function createFault(nodes: readonly string[], changes: readonly ClockChange[], 
   const inverse = changes.map(inverseOf);
 
   const parts = nodes.map((node, index) => ({ node, change: describeChange(changes[index]!) }));
-  const details = parts.map(({ node, change }) => `${node} ${change}`).join(', ');
 
   let injected: ClockEvidence | null = null;
   return {
     description: parts.map(({ node, change }) => `${node} clock ${change}`).join(', '),
-    title: fitTitle(`clock ${details}`, `clock ${nodes.join(' ')}`),
+    title: parts.map(({ node, change }) => `the clock of ${node} ${change}`).join('; '),
     effects: [{ kind: 'skewed', nodes }],
     // A node with a faulty clock may start elections too early, so count it as unavailable.
     // Progress is expected only if the other nodes form a quorum.

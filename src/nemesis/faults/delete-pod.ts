@@ -31,6 +31,7 @@ function createFault(nodes: readonly string[], cluster: Cluster): Fault {
 
   return {
     description: nodes.join(' '),
+    verb: 'delete the pod of',
     effects: [
       { kind: 'down', nodes, by: 'term' },
       { kind: 'reconfigured', nodes },

@@ -133,6 +133,7 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
   const before = new Map<string, DiskCounters>();
   return {
     description: `${fault} on ${nodes.join(' ')}`,
+    verb: { slow: 'slow down the disk of', full: 'fill the disk of', eio: 'cause I/O errors on the disk of' }[fault],
     effects: [{ kind: fault === 'slow' ? 'slow-disk' : 'faulty-disk', nodes }],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
@@ -266,6 +267,7 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
   const disks = present(cluster.disks, 'the backend supports this fault');
   return {
     description: `bitflip on ${nodes.join(' ')}`,
+    verb: 'flip a bit on the disk of',
     effects: [
       { kind: 'restarted', nodes, by: 'kill' },
       { kind: 'faulty-disk', nodes },

@@ -111,6 +111,7 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
 
   return {
     description: `${type} of ${globs} on ${nodes.join(' ')}`,
+    verb: `${{ bitflip: 'flip a bit in', truncate: 'truncate', rollback: 'restore an earlier copy of' }[type]} ${globs} on`,
     effects: [
       { kind: 'restarted', nodes, by: 'kill' },
       { kind: 'faulty-disk', nodes },

@@ -1,4 +1,5 @@
 import { plural } from '../../base/format.ts';
+import { formatList } from '../../checker/verdict.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import type { NemesisKind } from '../nemesis.ts';
 import { counted } from '../nemesis.ts';
@@ -55,6 +56,7 @@ export const httpErrors: NemesisKind = {
 
     return {
       description: `${status} from ${nodes.join(' ')} ${when} it acts`,
+      title: `make ${formatList(nodes)} respond with status ${status} ${when} handling a request`,
       effects: [{ kind: 'failing', nodes }],
       leavesQuorum: false,
       hit: cluster.nodes,

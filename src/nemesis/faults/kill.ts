@@ -33,7 +33,9 @@ export const kill: NemesisKind = {
     const signal = parseChoice(target['signal'], signals, 'signal');
     const stopProcess = createNodeStopper(signal, cluster);
     const stop = target['data'] === 'erase' ? erasing(stopProcess, cluster) : stopProcess;
-    return { ...createOutage(targetedNodes(target, cluster), cluster, signal, stop), verb: 'kill' };
+    const stopVerb = signal === 'term' ? 'send SIGTERM to' : 'kill';
+    const verb = target['data'] === 'erase' ? 'stop and erase the data of' : stopVerb;
+    return { ...createOutage(targetedNodes(target, cluster), cluster, signal, stop), verb };
   },
   randomOptions: (random) => {
     const target = randomTargetOption(random);

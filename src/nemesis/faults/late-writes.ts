@@ -1,5 +1,6 @@
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
+import { formatList } from '../../checker/verdict.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, survives } from '../../system/dependencies.ts';
 import type { NemesisKind } from '../nemesis.ts';
@@ -18,6 +19,7 @@ export const lateWrites: NemesisKind = {
     const databases = present(cluster.databases, 'the cluster cannot delay writes');
     return {
       description: nodes.join(' '),
+      title: `delay SQL writes in ${formatList(nodes)}`,
       effects: [{ kind: 'delaying', nodes }],
       leavesQuorum: true,
       hit: [],

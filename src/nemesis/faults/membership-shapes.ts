@@ -1,4 +1,6 @@
+import { plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
+import { formatList } from '../../checker/verdict.ts';
 import type { MemberNames } from '../../cluster/membership.ts';
 
 /**
@@ -75,6 +77,32 @@ function randomMembership(nodes: readonly string[], random: Random): MemberNames
 /** Returns the nodes that are non-voters in at least one stage. */
 export function nonVoters(nodes: readonly string[], stages: readonly MemberNames[]): readonly string[] {
   return nodes.filter((node) => stages.some(({ voters }) => !voters.includes(node)));
+}
+
+/** Says in a sentence what a fault asks of the cluster. */
+export function describeChanges(
+  shape: MembershipShape,
+  nodes: readonly string[],
+  stages: readonly MemberNames[],
+): string {
+  const targets = stages.map((stage) => formatList(nonVoters(nodes, [stage])));
+  const changes = plural(stages.length, 'membership change');
+  switch (shape) {
+    case 'remove':
+      return `remove ${targets[0]} from the cluster for a while`;
+    case 'offline':
+      return `remove ${targets[0]} from the cluster, kill ${targets[0]}, and try to add ${targets[0]} back while down`;
+    case 'demote':
+      return `demote ${targets[0]} from voter to learner for a while`;
+    case 'replace':
+      return `remove ${targets.join(', and then instead ')} from the cluster for a while`;
+    case 'churn':
+      return `request ${changes} in a row`;
+    case 'concurrent':
+      return `request ${changes} concurrently, through all nodes`;
+    case 'absent':
+      return `cut off ${formatList(stages[0]!.learners)} during ${changes}`;
+  }
 }
 
 /** Describes a membership, such as `voters n1 n2, learners n3, removed n4`. */

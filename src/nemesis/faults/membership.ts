@@ -4,7 +4,6 @@
 // The shape `wipe` has no stages: see replacement.ts.
 
 import { nowMs } from '../../base/ports/clock.ts';
-import { fitTitle } from '../../checker/episodes.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
   awaitMembership,
@@ -19,7 +18,7 @@ import {
 import { findLeader } from '../../cluster/status.ts';
 import { actionLogOf } from '../actions/action-log.ts';
 import type { Fault, FaultTarget, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, lentCaseOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
+import { allowedChoices, lentCaseOption, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import {
   isNodeList,
   leavesQuorum,
@@ -31,7 +30,9 @@ import {
 } from '../targets.ts';
 import {
   allMembershipShapes,
+  describeChanges,
   describeMembership,
+  type MembershipShape,
   membershipShapes,
   membershipStages,
   nonVoters,
@@ -105,7 +106,7 @@ export const membership: NemesisKind = {
     }
     return target['shape'] === 'wipe'
       ? createReplacement(targetedNodes(target, cluster)[0]!, target['isRunning'] === true, cluster)
-      : createFault(String(target['shape']), parseStages(target, cluster), cluster);
+      : createFault(parseChoice(target['shape'], allMembershipShapes, 'shape'), parseStages(target, cluster), cluster);
   },
   randomOptions: (random) => ({
     ...randomChoiceOption(random, 'target', targets),
@@ -142,7 +143,7 @@ interface Confirmation {
  * They vote in every stage, so they are then also a majority of each stage's voters. This covers
  * both halves of each joint configuration too.
  */
-function createFault(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
+function createFault(shape: MembershipShape, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
   const hit = nonVoters(nodes, stages);
   const lastStage = stages.at(-1)!;
@@ -162,7 +163,7 @@ function createFault(shape: string, stages: readonly MemberNames[], cluster: Clu
   const description = `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join(shape === 'concurrent' ? '; ' : '; then ')}`;
   return {
     description,
-    title: fitTitle(`membership ${description}`, `membership ${shape}`),
+    title: describeChanges(shape, nodes, stages),
     effects: [{ kind: 'reconfigured', nodes: hit }],
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,

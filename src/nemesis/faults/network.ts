@@ -2,7 +2,7 @@ import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
-import { fitTitle } from '../../checker/episodes.ts';
+import { formatList } from '../../checker/verdict.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
@@ -26,6 +26,19 @@ const faultTypes = [...packetFaults, ...resetFaults] as const;
  */
 const defaultFaults = [...packetFaults, 'drop-responses'] as const;
 type FaultType = (typeof faultTypes)[number];
+
+const verbs: Readonly<Record<FaultType, string>> = {
+  delay: 'delay the packets to and from',
+  loss: 'drop some packets to and from',
+  duplicate: 'duplicate some packets to and from',
+  reorder: 'reorder the packets to and from',
+  bandwidth: 'limit the bandwidth of',
+  'drop-responses': 'drop responses by resetting connections of',
+  'drop-commits': 'drop the responses to commits by resetting connections of',
+  'cut-responses': 'cut responses short by resetting connections of',
+  'reset-handshakes': 'reset connections during their handshakes with',
+  'reset-idle': 'reset idle connections of',
+};
 
 const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((reset) => reset === fault);
 
@@ -130,7 +143,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
 
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
-    title: fitTitle(`network ${fault} on ${nodes.join(' ')}`, `network ${nodes.join(' ')}`),
+    title: `${verbs[fault]} ${formatList(nodes.toSorted())}`,
     effects: [{ kind: 'degraded', nodes }],
     // The links between the other nodes stay healthy, so those nodes can make progress if they form
     // a majority.

@@ -1,3 +1,4 @@
+import { formatList } from '../../checker/verdict.ts';
 import type { Link } from '../../cluster/cluster.ts';
 
 /**
@@ -56,13 +57,28 @@ export function describePartition(shape: PartitionShape, groups: Groups): string
   const labels = groups.map((group) => group.join(' '));
   switch (shape) {
     case 'one-way':
-      return `${labels[0]} ↛ ${labels[1]}`;
+      return `${labels[0]} cannot send to ${labels[1]}`;
     case 'bridge':
       return `${labels.toSpliced(1, 1).join(' | ')}, bridged by ${labels[1]}`;
     case 'ring':
       return `ring ${labels[0]}`;
     default:
       return labels.join(' | ');
+  }
+}
+
+/** Says in a sentence what `describePartition` abbreviates for tables and labels. */
+export function partitionTitle(shape: PartitionShape, groups: Groups): string {
+  const labels = groups.map((group) => formatList(group));
+  switch (shape) {
+    case 'one-way':
+      return `drop packets one way, from ${labels[0]} to ${labels[1]}`;
+    case 'bridge':
+      return `cut off ${labels.toSpliced(1, 1).join(' from ')}; all still reach ${labels[1]}`;
+    case 'ring':
+      return `let each node reach only its neighbors in the ring ${groups.flat().join(', ')}`;
+    default:
+      return `cut off ${labels.join(' from ')}`;
   }
 }
 

@@ -24,6 +24,7 @@ import {
   feasibleShapes,
   minNodes,
   type PartitionShape,
+  partitionTitle,
   shapes,
   split,
 } from './partition-shapes.ts';
@@ -157,8 +158,8 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
 
   return {
     description,
-    title: description,
-    verb: shape === 'isolate-leader' || shape === 'isolate-one' ? 'isolate' : undefined,
+    title: partitionTitle(shape, groups),
+    verb: (shape === 'isolate-leader' || shape === 'isolate-one') && hit.length === 1 ? 'isolate' : undefined,
     effects: [{ kind: 'cut', links, shape }],
     leavesQuorum: !isStar && leavesQuorum(cluster, hit, links),
     hit,

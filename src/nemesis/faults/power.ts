@@ -1,6 +1,5 @@
 import { present } from '../../base/assert.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import { fitTitle } from '../../checker/episodes.ts';
 import { abbreviate } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
@@ -116,7 +115,7 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
   const outage = createOutage(nodes, cluster, 'power', cutPower);
   const fault: Fault = {
     ...outage,
-    title: fitTitle(`power cut ${outage.description}`),
+    verb: 'cut the power of',
     heal: async (name) => {
       const healed = await outage.heal(name);
       const losses = await Promise.all(nodes.map(measureLoss));

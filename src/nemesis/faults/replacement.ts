@@ -38,7 +38,7 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
 
   return {
     description: `wipe ${node}: it is ${isRunning ? 'removed' : 'killed, removed'}, wiped and added`,
-    title: `membership wipe ${node}`,
+    title: `remove ${node} from the cluster, erase its data, and add it back`,
     effects: [{ kind: 'reconfigured', nodes: [node] }],
     leavesQuorum: leavesQuorum(cluster, [node]),
     hit: [node],

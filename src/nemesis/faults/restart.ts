@@ -1,4 +1,5 @@
 import { UsageError } from '../../base/errors.ts';
+import { formatList } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes } from '../../cluster/membership.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
@@ -45,8 +46,9 @@ function createFault(nodes: readonly string[], movesNodes: boolean, signal: Sign
   const stop = createNodeStopper(signal, cluster);
   const restarted = { kind: 'restarted', nodes, by: signal } as const;
   const order = nodes.join(', then ');
+  const title = `restart ${formatList(nodes)}${nodes.length > 1 ? ', one at a time' : ''}`;
   if (!movesNodes) {
-    return rollingRestart(cluster, nodes, { description: order, effects: [restarted] }, async (node) => {
+    return rollingRestart(cluster, nodes, { description: order, title, effects: [restarted] }, async (node) => {
       await stop(node);
       await cluster.restart(node);
       return 'at the same address';
@@ -60,7 +62,8 @@ function createFault(nodes: readonly string[], movesNodes: boolean, signal: Sign
     });
   }
   const effects = [restarted, { kind: 'reconfigured', nodes }] as const;
-  return rollingRestart(cluster, nodes, { description: `${order}, each at a new address`, effects }, async (node) => {
+  const move = { description: `${order}, each at a new address`, title: `${title}, at new addresses`, effects };
+  return rollingRestart(cluster, nodes, move, async (node) => {
     const before = addressOf(cluster, node);
     await stop(node);
     await addresses.move(node);

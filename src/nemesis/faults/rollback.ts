@@ -29,6 +29,7 @@ export function createRollback(node: string, cluster: Cluster): Fault {
 
   return {
     description: `rollback on ${node}`,
+    title: `replace the disk of ${node} with an earlier copy`,
     effects: [{ kind: 'faulty-disk', nodes: [node] }],
     leavesQuorum: leavesQuorum(cluster, [node]),
     hit: [node],

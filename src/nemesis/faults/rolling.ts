@@ -31,11 +31,12 @@ export async function orderLeaderLast(cluster: Cluster, random: Random): Promise
 export function rollingRestart(
   cluster: Cluster,
   nodes: readonly string[],
-  { description, effects }: Pick<Fault, 'description' | 'effects'>,
+  { description, title, effects }: Pick<Fault, 'description' | 'title' | 'effects'>,
   restart: (node: string) => Promise<string>,
 ): Fault {
   return {
     description,
+    title,
     effects,
     // The fault preserves a majority, because only one node is down at a time.
     leavesQuorum: true,

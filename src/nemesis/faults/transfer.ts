@@ -67,6 +67,7 @@ async function chooseTransferees(
 function createFault(transferees: readonly string[], cluster: Cluster): Fault {
   return {
     description: `to ${transferees.join(', then ')}`,
+    title: `transfer the leadership to ${transferees.join(', then ')}`,
     effects: [{ kind: 'reconfigured', nodes: transferees }],
     leavesQuorum: true,
     hit: [],

@@ -3,6 +3,7 @@
 
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
+import { formatList } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
 import { fewWrites } from './cluster-watch.ts';
 import {
@@ -28,7 +29,7 @@ const needsFullRestart: CaseResult = {
 const laggingCandidate: HardCase = {
   name: 'lagging-candidate',
   nemeses: ['partition', 'kill'],
-  title: ({ followers }) => `${followers[0]} lags, then campaigns`,
+  title: 'a follower that lacks committed entries campaigns',
   play: async (context) => {
     const { nemesis, leader, followers, watch } = context;
     const [candidate, ...voters] = followers;
@@ -65,7 +66,7 @@ const laggingCandidate: HardCase = {
 const outdatedCandidate: HardCase = {
   name: 'outdated-candidate',
   nemeses: ['partition'],
-  title: ({ leader }) => `${leader} campaigns with a long, old log`,
+  title: 'an old leader campaigns with a log that is longer, but from an older term',
   play: async (context) => {
     const { leader, followers, watch, load } = context;
     // A write that a follower keeps for the successor would lengthen the wrong log.
@@ -98,7 +99,7 @@ const outdatedCandidate: HardCase = {
       lead = (await logLead(context, leader, successor.node)) ?? lead - 1;
     }
     if (lead <= 0) {
-      return missed(`the log of ${leader} was not longer`);
+      return missed(`the log of ${leader} was not longer than the new leader's`);
     }
 
     const voters = watch.except(leader, successor.node);
@@ -138,7 +139,7 @@ async function awaitSoleCandidate(
     load.restrict(null);
     await watch.forWrites(fewWrites, [candidate]);
     // Without a status, this write may as well have been forwarded to a leader that was missed.
-    return watch.knowsLeader ? reached('elected') : missed('the leader was not found');
+    return watch.knowsLeader ? reached(`${candidate} was elected`) : missed('the leader was not found');
   }
   const status = await watch.status(candidate);
   if (status === null && watch.hasStatus) {
@@ -146,7 +147,7 @@ async function awaitSoleCandidate(
   }
   const leader = status?.leader;
   if (!leader) {
-    return reached('rejected');
+    return reached(`only ${candidate} could reach a majority, and it was not elected`);
   }
   return missed(voters.includes(leader) ? `${leader} was elected first` : `${candidate} did not campaign`);
 }
@@ -172,18 +173,23 @@ async function raceVoters(
     return noSuccessor;
   }
   if (!watch.knowsLeader) {
-    return { kind: 'raced', outcome: 'the winner committed' };
+    return { kind: 'raced', outcome: `${candidate} or a rival was elected, and committed new writes` };
   }
-  return winner.node === candidate ? reached('elected') : { kind: 'raced', outcome: `${winner.node} won the election` };
+  return winner.node === candidate
+    ? reached(`${candidate} was elected`)
+    : {
+        kind: 'raced',
+        outcome: `${winner.node} was elected instead of ${candidate}, perhaps before ${candidate} asked for votes`,
+      };
 }
 
 /** A leader gets reads and writes after its successor has committed (section 8). */
 const deposedLeader: HardCase = {
   name: 'deposed-leader',
   nemeses: ['partition', 'pause'],
-  title: ({ leader, nemesis }) => `${leader} is ${faultVerbs[nemesis]}, deposed, then asked`,
+  title: 'clients send requests to a leader that has already been replaced',
   play: async (context) => {
-    const { leader, followers, watch, load, random } = context;
+    const { nemesis, leader, followers, watch, load, random } = context;
     // Its clients are held back, or all would hang in requests that began too early to be stale.
     load.restrict({ nodes: followers });
     const loyal = followers.slice(0, random.integer(0, context.minorityCount - 1));
@@ -202,8 +208,10 @@ const deposedLeader: HardCase = {
     await watch.sleep(0.25);
     const count = load.requestCount(leader) - before;
     return count === 0
-      ? missed(`no client of ${leader} was idle`)
-      : reached(`${plural(count, 'request')} after ${successor.node} had committed`);
+      ? missed(`all clients of ${leader} were still waiting for earlier requests`)
+      : reached(
+          `${leader} was ${faultVerbs[nemesis]}, and was sent ${plural(count, 'request')} after the new leader ${successor.node} had committed writes`,
+        );
   },
 };
 
@@ -215,7 +223,7 @@ const rivalCandidates: HardCase = {
   name: 'rival-candidates',
   nemeses: ['pause'],
   needs: ['partition'],
-  title: ({ followers }) => `${followers[0]} and ${followers[1]} campaign at once`,
+  title: 'two candidates ask the same voters for their votes at once',
   play: async (context) => {
     const { followers, initial, watch, load } = context;
     const candidates = followers.slice(0, 2);
@@ -235,17 +243,18 @@ const rivalCandidates: HardCase = {
     await watch.until(haveCampaigned, 1.5 * watch.electionMs);
     const leaderless = (await watch.statuses(candidates)).filter(({ leader }) => !leader);
     if (watch.hasStatus && leaderless.length < candidates.length) {
-      return missed('they were not both seen to campaign');
+      return missed(`${formatList(candidates)} were not both seen to campaign`);
     }
     const terms = await readTerms();
     if (terms.length > 1) {
-      return missed(`they campaigned in different terms, ${terms.join(' and ')}`);
+      return missed(`${formatList(candidates)} campaigned in different terms, ${terms.join(' and ')}`);
     }
 
     await pause.heal();
     load.restrict(null);
     await watch.sleep(1);
-    return { kind: watch.knowsLeader ? 'reached' : 'raced', outcome: 'the voters resumed' };
+    const outcome = `the other nodes were paused long enough for both ${formatList(candidates)} to campaign`;
+    return { kind: watch.knowsLeader ? 'reached' : 'raced', outcome };
   },
 };
 
@@ -253,7 +262,7 @@ const rivalCandidates: HardCase = {
 const interruptedElection: HardCase = {
   name: 'interrupted-election',
   nemeses: ['pause', 'kill'],
-  title: ({ nemesis }) => (nemesis === 'kill' ? 'a node restarts in an election' : 'a candidate is paused'),
+  title: 'a node stops in the middle of an election',
   play: async (context) => {
     const { nemesis, leader, followers, watch, random } = context;
     // An election is over before a poll can show it, unless it lacks a majority.
@@ -281,7 +290,10 @@ const interruptedElection: HardCase = {
       return missed(`the election was over before ${victim} was ${faultVerbs[nemesis]}`);
     }
     const hasNewTerm = statuses.some(({ term }) => term > context.initial.term);
-    return reached(`${victim} ${faultVerbs[nemesis]} ${hasNewTerm ? 'during the vote' : 'before any vote was seen'}`);
+    const role = victim === candidate ? 'candidate' : 'voter';
+    return reached(
+      `the ${role} ${victim} was ${faultVerbs[nemesis]} ${hasNewTerm ? 'during the vote' : 'before any vote was seen'}`,
+    );
   },
 };
 

@@ -19,7 +19,8 @@ export interface HardCase {
   readonly needs?: readonly string[];
   /** Such a case is played only if `case=` names it. It may borrow the `action` nemesis too. */
   readonly isRepair?: true;
-  title(context: CaseContext): string;
+  /** This sentence names no nodes, because it also stands for a case that was never played. */
+  readonly title: string;
   /** Afterwards, the caller heals the remaining faults and restores the load. */
   play(context: CaseContext): Promise<CaseResult>;
 }
@@ -86,12 +87,12 @@ export function missed(reason: string): CaseResult {
 }
 
 export function tookNoSnapshot(node: string): CaseResult {
-  return { kind: 'unreachable', outcome: `${node} took no snapshot; lower the threshold` };
+  return { kind: 'unreachable', outcome: `${node} took no snapshot; lower the system's snapshot threshold` };
 }
 
 export const noSnapshotIndex: CaseResult = {
   kind: 'unreachable',
   outcome: '`status` has no snapshotIndex to show a snapshot',
 };
-export const noSuccessor = missed('no successor was elected');
+export const noSuccessor = missed('no new leader was elected');
 export const noWrites = missed('no write was acknowledged');

@@ -1,6 +1,7 @@
 // The hard cases of replication: logs that lag or diverge, and their repair. Sections and figures
 // are those of the Raft paper.
 
+import { formatList } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import {
@@ -19,10 +20,9 @@ import {
 const bareMajority: HardCase = {
   name: 'bare-majority',
   nemeses: ['partition', 'pause', 'kill'],
-  title: ({ followers, minorityCount, nemesis }) =>
-    `${followers.slice(0, minorityCount).join(' ')} ${faultVerbs[nemesis]}, then in a bare majority`,
+  title: 'the leader fails, and the only majority left includes nodes that lag',
   play: async (context) => {
-    const { leader, followers, minorityCount, watch } = context;
+    const { nemesis, leader, followers, minorityCount, watch } = context;
     const lagging = followers.slice(0, minorityCount);
     const lag = await context.disable(...lagging);
     if (!(await watch.forWrites(fewWrites, watch.except(...lagging)))) {
@@ -33,7 +33,10 @@ const bareMajority: HardCase = {
     await context.disable(...current);
     await lag.heal();
     const successor = await watch.forLeaderThatCommits(watch.except(...current));
-    return successor === null ? noWrites : reached(`${watch.nameOf(successor)} elected, and committed`);
+    const situation = `${formatList(lagging.toSorted())} had been ${faultVerbs[nemesis]}`;
+    return successor === null
+      ? noWrites
+      : reached(`${situation}; ${watch.nameOf(successor)} was elected, and committed new writes`);
   },
 };
 
@@ -45,7 +48,7 @@ const bareMajority: HardCase = {
 const rivalLogs: HardCase = {
   name: 'rival-logs',
   nemeses: ['partition'],
-  title: ({ leader }) => `${leader} and its successor diverge`,
+  title: 'two leaders in a row are cut off with conflicting uncommitted entries',
   play: async (context) => {
     const { leader, followers, minorityCount, watch } = context;
     const minority = [leader, ...followers.slice(0, minorityCount - 1)];
@@ -67,19 +70,20 @@ const rivalLogs: HardCase = {
     await isolation.heal();
     const third = await watch.forLeaderThatCommits(watch.except(second));
     if (third === null) {
-      return missed('no third leader committed');
+      return missed('no third leader committed a write');
     }
 
     if (!hasFirstDiverged || !(await hasUncommitted(context, second, secondCutNs))) {
-      return missed('one of them had no uncommitted entries');
+      return missed(`${hasFirstDiverged ? second : leader} had no uncommitted entries`);
     }
+    const situation = `${leader} was cut off, then ${second}`;
     if (!watch.knowsLeader) {
-      return { kind: 'raced', outcome: `${second} cut off, and the others committed` };
+      return { kind: 'raced', outcome: `${situation}; the others committed new writes` };
     }
     return reached(
       minority.includes(third.node)
-        ? `${third.node} elected with the older entries, as in figure 8`
-        : `${second}, then ${third.node} elected`,
+        ? `${situation}; ${third.node} was elected with the entries of ${leader} (Raft paper, figure 8)`
+        : `${situation}; ${third.node} was elected, and committed new writes`,
     );
   },
 };
@@ -99,7 +103,7 @@ async function hasUncommitted({ watch }: CaseContext, node: string, sinceNs: num
 const inheritedEntries: HardCase = {
   name: 'inherited-entries',
   nemeses: ['partition'],
-  title: ({ leader }) => `entries of ${leader} outlive its term`,
+  title: "a partition ends a leader's term while it has uncommitted entries",
   play: async (context) => {
     const { leader, followers, initial, watch } = context;
     // Nobody has a majority, so the leader's entries get no rivals.
@@ -117,13 +121,15 @@ const inheritedEntries: HardCase = {
       return noWrites;
     }
     if (!watch.knowsLeader) {
-      return { kind: 'raced', outcome: 'the next leader committed' };
+      return { kind: 'raced', outcome: `${leader} was cut off; the next leader committed new writes` };
     }
     // Another node can have won only with the old leader's vote, and so with its entries.
     if (heir.term > 0 && heir.term === initial.term) {
       return missed(`the term of ${leader} did not end`);
     }
-    return reached(heir.term === 0 ? `${heir.node} committed them` : `committed in term ${heir.term}`);
+    return reached(
+      `the entries of ${leader} were committed ${heir.term === 0 ? `by ${heir.node}` : `later, in term ${heir.term}`}`,
+    );
   },
 };
 
@@ -131,7 +137,7 @@ const inheritedEntries: HardCase = {
 const interruptedCatchUp: HardCase = {
   name: 'interrupted-catch-up',
   nemeses: ['partition', 'kill'],
-  title: ({ leader }) => `${leader} catches up by snapshot`,
+  title: 'a second fault hits while an old leader catches up from a snapshot',
   play: async (context) => {
     const { nemesis, leader, followers, watch, random } = context;
     const outage = await context.disable(leader);
@@ -164,7 +170,10 @@ const interruptedCatchUp: HardCase = {
     const victim = nemesis === 'kill' ? leader : successor.node;
     await context.disable(victim);
     await watch.forWrites(1, watch.except(victim));
-    return reached(`${victim} ${faultVerbs[nemesis]} ${watch.seesSteps ? 'as' : 'just after'} the snapshot arrived`);
+    const moment = `${watch.seesSteps ? 'as' : 'just after'} the snapshot reached`;
+    return reached(
+      victim === leader ? `${victim} was killed ${moment} it` : `the sender ${victim} was cut off ${moment} ${leader}`,
+    );
   },
 };
 

@@ -53,6 +53,8 @@ const requests = {
   },
 };
 
+const requestPhrases = { transfer: 'transfers its leadership', removal: 'removes a member' };
+
 /**
  * Makes a transfer fail, because its target is cut off and lags. The next request then meets what
  * is left of this one. Resolves to the cut, which is still in place, or to null if the leader
@@ -83,7 +85,7 @@ function pendingRequest(variant: RequestVariant): HardCase {
     ...shared,
     name: 'pending-request',
     needs: Object.entries(uses).flatMap(([nemesis, isUsed]) => (isUsed ? [nemesis] : [])),
-    title: ({ leader }) => `${leader} is deposed in a ${kind}${followsFailure ? ' after a failed transfer' : ''}`,
+    title: `${followsFailure ? 'after a failed transfer, ' : ''}a leader is cut off while it ${requestPhrases[kind]}`,
     play: async (context) => {
       const { leader, followers, initial, watch } = context;
       if (!watch.hasStatus || (bySnapshot && initial.snapshotIndex === undefined)) {
@@ -92,7 +94,7 @@ function pendingRequest(variant: RequestVariant): HardCase {
       await postponeSnapshots(context);
       const lag = followsFailure ? await failTransfer(context) : undefined;
       if (lag === null) {
-        return { kind: 'unreachable', outcome: `${leader} begins no transfer to a silent node` };
+        return { kind: 'unreachable', outcome: `${leader} refuses to transfer its leadership to an unreachable node` };
       }
       const [isolation, request] = await isolateAnd(context, () => requests[kind](context));
       await lag?.heal();
@@ -101,10 +103,10 @@ function pendingRequest(variant: RequestVariant): HardCase {
         return noSuccessor;
       }
       if (!request.isEffective && !followsFailure) {
-        return missed(`${leader} refused it`);
+        return missed(`${leader} refused the ${kind}`);
       }
       if (membersOf(await watch.status(successor.node)) !== membersOf(initial)) {
-        return missed('the change was committed');
+        return missed('the membership change was committed despite the partition');
       }
       await request.heal();
 
@@ -115,7 +117,7 @@ function pendingRequest(variant: RequestVariant): HardCase {
       // Chance decides what was left of the failed request when the leader stepped down.
       return request.isEffective
         ? { ...result, kind: 'raced' }
-        : { kind: 'unreachable', outcome: `${leader} refused it` };
+        : { kind: 'unreachable', outcome: `${leader} refused the ${kind}` };
     },
   };
 }
@@ -143,8 +145,8 @@ async function repairAndElect(
   if (isRestarted) {
     await restart(context, leader);
   }
-  const situation = `returned ${bySnapshot ? 'behind a snapshot' : 'to newer entries'}`;
-  return relyOnRepair(context, 'leader', isRestarted ? `${situation}, restarted` : situation);
+  const situation = `${leader} rejoined after the new leader had ${bySnapshot ? 'taken a snapshot' : 'appended entries'}`;
+  return relyOnRepair(context, 'leader', isRestarted ? `${situation}, and was restarted` : situation);
 }
 
 /**
@@ -156,7 +158,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
     ...shared,
     name: `snapshot-${place}-tail`,
     needs: restartsSender ? ['kill'] : [],
-    title: ({ leader }) => `a snapshot ends ${place} the tail of ${leader}`,
+    title: `an old leader rejoins; the latest snapshot ends ${place} its uncommitted entries`,
     play: async (context) => {
       const { leader, followers, initial, watch, load } = context;
       if (initial.snapshotIndex === undefined || initial.lastIndex === undefined) {
@@ -194,7 +196,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
       load.restrict(idleLoad);
       await isolation.heal();
 
-      const situation = `snapshot at ${index}, stale entries ${sharedEnd + 1}–${staleEnd}`;
+      const situation = `${leader} had the uncommitted entries ${sharedEnd + 1}–${staleEnd}, and the snapshot ended at ${index}`;
       const bounds = { before: [0, sharedEnd], inside: [sharedEnd, staleEnd], beyond: [staleEnd, index] } as const;
       const [after, upTo] = bounds[place];
       if (index <= after || index > upTo) {
@@ -202,7 +204,9 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
       }
       const isSent = place === 'before' || (await awaitSnapshot(context, index));
       const result = await relyOnRepair(context, 'follower', situation);
-      return isSent || result.kind === 'stalled' ? result : missed(`${leader} needed no snapshot; keep fewer entries`);
+      return isSent || result.kind === 'stalled'
+        ? result
+        : missed(`${leader} caught up without a snapshot; make the system keep fewer log entries`);
     },
   };
 }
@@ -232,7 +236,7 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
     ...shared,
     name: 'interrupted-snapshot',
     needs: [...new Set(['network', kind])],
-    title: () => `a snapshot's receiver is ${interruptions[kind]}`,
+    title: `a node is ${interruptions[kind]} while it receives a snapshot`,
     play: async (first) => {
       const { watch } = first;
       const rehearsal = await beginTransfer(first, wideBandwidth);
@@ -244,17 +248,24 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
       await rehearsal.limit.heal();
       if (!(await awaitRepair(first))) {
         return missed(
-          (await first.staysStuck()) ? `${first.leader} stayed behind in the rehearsal` : 'the rehearsal took too long',
+          (await first.staysStuck())
+            ? `${first.leader} did not catch up, even before any snapshot was interrupted`
+            : `${first.leader} was too slow to catch up, even before any snapshot was interrupted`,
         );
       }
       if (!isSent) {
-        return { kind: 'unreachable', outcome: `${first.leader} needed no snapshot; keep fewer entries` };
+        return {
+          kind: 'unreachable',
+          outcome: `${first.leader} caught up without a snapshot; make the system keep fewer log entries`,
+        };
       }
       if (size < minSnapshotBytes) {
         // The state may have grown by the next attempt.
         first.load.restrict(null);
         await watch.sleep(2);
-        return missed(`the snapshot had less than ${minSnapshotBytes / 1000} kB; pad it`);
+        return missed(
+          `the snapshot had less than ${minSnapshotBytes / 1000} kB, too little to interrupt; make it larger`,
+        );
       }
 
       const receiver = rehearsal.sender.node;
@@ -274,7 +285,7 @@ async function interruptTransfer(context: CaseContext, kind: keyof typeof interr
   const isHalfSent = async () => (await transfer.sentBytes()) >= size / 2;
   await watch.until(async () => (await isHalfSent()) || hasArrived(), watch.reactionTimeoutMs);
   if (!(await isHalfSent()) || (await hasArrived())) {
-    return missed('the middle of the transfer was not seen');
+    return missed('the snapshot was never seen half sent');
   }
 
   const fault = await (kind === 'network'
@@ -288,13 +299,13 @@ async function interruptTransfer(context: CaseContext, kind: keyof typeof interr
   await transfer.limit.heal();
 
   const sender = await watch.status(transfer.sender.node);
-  const situation = `${receiver} ${interruptions[kind]} after half of about ${Math.round(size / 1000)} kB`;
+  const situation = `${receiver} was ${interruptions[kind]} halfway through a snapshot of about ${Math.round(size / 1000)} kB`;
   const result = await relyOnRepair(context, 'follower', situation);
   const hasStayed = sender?.isLeader && sender.term === transfer.sender.term;
   if (isLate || !fault.isEffective) {
-    return missed(isLate ? 'the snapshot arrived first' : 'the interruption had no effect');
+    return missed(isLate ? 'the snapshot arrived before the interruption' : 'the interruption had no effect');
   }
-  return hasStayed || result.kind === 'stalled' ? result : missed('the sender lost its leadership');
+  return hasStayed || result.kind === 'stalled' ? result : missed('the sender of the snapshot lost its leadership');
 }
 
 interface Transfer {

@@ -112,7 +112,7 @@ export async function relyOnRepair(
   const { leader: repaired, followers, minorityCount, watch, load } = context;
   const stalled = (problem: string): CaseResult => ({ kind: 'stalled', outcome: `${situation}; ${problem}` });
   if (!(await awaitRepair(context)) && (await context.staysStuck())) {
-    return stalled(`${repaired} was not repaired`);
+    return stalled(`${repaired} never agreed with a leader on the term, the commit index and the members`);
   }
   const current = await watch.forLeader(watch.nodes);
   if (current === null) {
@@ -123,10 +123,10 @@ export async function relyOnRepair(
   const absence = await context.disable(...absent);
   load.restrict(null);
   if (!(await watch.forWrites(fewWrites, watch.except(...absent)))) {
-    return stalled(`a majority with ${repaired} committed nothing`);
+    return stalled(`a majority that needed ${repaired} committed nothing`);
   }
   if (role === 'follower' || current.node === repaired) {
-    return reached(`${situation}; a majority with ${repaired} committed`);
+    return reached(`${situation}; a majority that needed ${repaired} then committed writes`);
   }
 
   const rest = [current.node, ...watch.except(repaired, current.node, ...absent)].slice(0, minorityCount);
@@ -134,9 +134,9 @@ export async function relyOnRepair(
   await absence.heal();
   const next = await watch.forLeaderThatCommits(watch.except(...rest));
   if (next === null) {
-    return stalled(`nothing was committed when ${repaired} was to lead again`);
+    return stalled(`nothing was committed when ${repaired} should have become leader again`);
   }
   return next.node === repaired
-    ? reached(`${situation}; ${repaired} led again`)
+    ? reached(`${situation}; ${repaired} later became leader again, and committed writes`)
     : missed(`${next.node} was elected instead of ${repaired}`);
 }

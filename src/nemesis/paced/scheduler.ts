@@ -169,8 +169,8 @@ export class PacedScheduler implements RunningNemesis {
     } else if (this.#failedRecoveries >= maxFailedRecoveries) {
       outcome = `the cluster was slow to recover (${this.#watch.recoveryObstacle})`;
     }
-    for (const { name } of this.#agenda.unplayed) {
-      recordEvent(this.#ports.record, 'hard-case', { name, title: name, reached: false, outcome, faults: [] });
+    for (const { name, title } of this.#agenda.unplayed) {
+      recordEvent(this.#ports.record, 'hard-case', { name, title, reached: false, outcome, faults: [] });
     }
   }
 
@@ -261,7 +261,7 @@ export class PacedScheduler implements RunningNemesis {
       return this.#inject(injector, name, { target, fault: injector.nemesis.createFault(target, cluster) }, leader);
     });
 
-    const { name } = hardCase;
+    const { name, title } = hardCase;
     beginEvent(record, 'hard-case', { name });
     const played = await hardCase.play(context);
     // The check for a stuck cluster may outlast the time limit, and its finding still holds.
@@ -270,11 +270,11 @@ export class PacedScheduler implements RunningNemesis {
     await this.#healAll();
 
     const reached = result.kind !== 'missed' && result.kind !== 'unreachable';
-    endEvent(record, 'hard-case', { name, title: hardCase.title(context), reached, outcome: result.outcome, faults });
+    endEvent(record, 'hard-case', { name, title, reached, outcome: result.outcome, faults });
     this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
     // The case's own waits are short, and make no allowance for a busy host.
     if (result.kind === 'stalled' && !(await this.#staysStuck())) {
-      recordEvent(record, 'not-tried', [`the hard case ${name} stalled before its end: ${result.outcome}`]);
+      recordEvent(record, 'not-tried', [`the hard case "${title}" stalled before its end: ${result.outcome}`]);
     }
   }
 

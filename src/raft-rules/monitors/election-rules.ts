@@ -109,7 +109,7 @@ export class ElectionRules {
     const { name, log, cluster } = node;
     const voters = [...new Set([name, ...(this.#supporters.get(term) ?? [])])];
     if (node.term <= term) {
-      const violation = checkVoteQuorum(name, term, voters, node.configurations, 'delivered');
+      const violation = checkVoteQuorum(name, term, voters, node.configurations, 'received');
       cluster.findings.report(node.withAssumedMembers(violation));
     }
     if (node.role === 'leader' && node.term === term) {

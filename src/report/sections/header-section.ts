@@ -1,5 +1,6 @@
 import { formatDuration, plural, truncateText } from '../../base/format.ts';
 import { hasMeasurableTimes } from '../../checker/figures.ts';
+import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { checkMarks, type Validity } from '../../checker/verdict.ts';
 import { describeNodes } from '../../controller/spec/run-spec.ts';
 import type { TestRecord } from '../../controller/store/run-folder.ts';
@@ -33,7 +34,7 @@ export function verdictHeader(
   const size = [
     ...(hasMeasurableTimes(stats) ? [formatDuration(durationNs!)] : []),
     plural(operations, 'operation'),
-    plural(faults.length, 'fault'),
+    countFaultsAndActions(faults),
   ];
 
   const badge = live === 'running' ? html`<span class="badge running">running</span>` : verdictBadge(valid);

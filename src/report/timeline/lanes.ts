@@ -4,6 +4,7 @@
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
+import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import type { NodeTrace } from '../../system/node-trace.ts';
 import { formatTime } from '../format.ts';
@@ -56,7 +57,7 @@ ${axisRow}
 
 /** The lane of a machine without roles. `bands` are the faults that affected it. */
 function faultLane(node: string, { bands, endNs }: Timeline): Html {
-  const description = `${node}: ${plural(bands.length, 'fault')}`;
+  const description = `${node}: ${countFaultsAndActions(bands.map(({ fault }) => fault))}`;
   return html`<div class="lane"><div class="lane-name"><b>${node}</b></div>
 <svg class="plot" height="${laneHeight - roleHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
 ${bands.map((band) => faultBar(band, 0, endNs))}</svg></svg></div>`;

@@ -42,7 +42,7 @@ export interface SwarmRun {
   readonly warnings?: readonly string[];
   /** The kinds of faults that were injected, and whether one of each took effect. */
   readonly faultKinds?: Readonly<Record<string, boolean>>;
-  /** Whether operations succeeded under load, and every check passed, except perhaps `guards`. */
+  /** Whether operations succeeded under load, and every check passed, except perhaps `sanity`. */
   readonly hasPassedChecks?: boolean;
   /** Absent if the harness failed. */
   readonly outcomes?: OutcomeCounts;

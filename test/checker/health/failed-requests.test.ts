@@ -29,7 +29,7 @@ it('shows a real example of similar errors, and counts those of the final restar
     ];
   });
   expect(describeErrors(groupErrors(failedRequests(requestsOf(history), undefined, String), 2))).toEqual([
-    '3 × e.g. POST /v3/kv: connect ECONNREFUSED 10.0.0.0:80; 2 after the final restart began',
+    '3 × POST /v3/kv: connect ECONNREFUSED 10.0.0.0:80, or similar; 2 after the final restart began',
   ]);
 });
 

@@ -35,7 +35,7 @@ it('ignores faults without effect, and names kinds that never had any', () => {
   const faults = [fault('kill', ['n1'], 'n1', false), fault('disk', nodes, 'n2')];
   expect(coverageWarnings(['kill', 'disk', 'power'], nodes, faults, [])).toEqual([
     'no kill fault took effect',
-    'no power fault took effect',
+    'no power fault was injected',
   ]);
 });
 

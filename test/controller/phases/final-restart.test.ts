@@ -15,9 +15,9 @@ const runJournal = (style: string, more = '') =>
 
 describe('the final restart', () => {
   it.each([
-    ['ok-plain', '', 0, /✓ health .*final restart/],
+    ['ok-plain', '', 0, /✓ recovery .*final restart/],
     ['bad-skipped', '', 1, /lost: After the final restart: .*`survives`/s],
-    ['ok-graceful', '', 0, /✓ health .*final restart/s],
+    ['ok-graceful', '', 0, /✓ recovery .*final restart/s],
     ['bad-flush-at-exit', '', 1, /lost: After the final restart: /],
     ['bad-unreadable', '', 1, /node-crash: After the final restart: /],
     ['bad-skipped', '--final-restart none', 0, /VALID/],
@@ -116,7 +116,7 @@ describe('what a run did not try', () => {
     for (const [node = '', last, snapshot] of polls.split(',').map((poll) => poll.split(' '))) {
       observe(node, last === undefined ? null : { lastIndex: Number(last), snapshotIndex: Number(snapshot) });
     }
-    const others = ['final restart'];
+    const others = ['a final restart of all nodes'];
     expect(notTried(history, 'none').map(({ line }) => line.split(':')[0])).toEqual([...expected, ...others]);
   });
 });

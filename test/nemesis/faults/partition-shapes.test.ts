@@ -36,7 +36,7 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Conn
     [['n1'], ['n2', 'n3', 'n4', 'n5']],
     ['n1: n2 n3 n4 n5', 'n2: n3 n4 n5', 'n3: n2 n4 n5', 'n4: n2 n3 n5', 'n5: n2 n3 n4'],
     { isolated: ['n1'], hub: null },
-    'n1 ↛ n2 n3 n4 n5',
+    'n1 cannot send to n2 n3 n4 n5',
   ],
   [
     'bridge',

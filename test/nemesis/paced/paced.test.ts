@@ -125,7 +125,9 @@ it('counts each case once in the verdict, and says why one was missed', async ()
     --nemesis partition:case=deposed-leader+interrupted-catch-up --runs-dir`;
   const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
   expect(stdout).toMatch(/^VALID.* 1 of 2 hard cases/);
-  expect(stdout.match(/missed: .*/g)).toEqual([expect.stringMatching(/: +interrupted-catch-up: .*took no snapshot/)]);
+  expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(
+    /not tested: the hard case ".* snapshot", because n\d took no snapshot/,
+  );
 });
 
 it('refuses a case that needs partitions in a run without them', () => {

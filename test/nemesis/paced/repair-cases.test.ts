@@ -42,7 +42,7 @@ it.for([3, 5])('lets a leader of %i lead again after each request and repair', {
   const request = requestFor('pending-request', ['partition', 'transfer', 'membership', 'kill']);
   const attempts = await reachedBy({ ...request, nodeCount });
   const variants = attempts.map(({ title, outcome }) => `${title}: ${outcome}`.replaceAll(/n\d/g, 'n'));
-  expect(new Set(variants.filter((variant) => variant.endsWith('led again'))).size).toBeGreaterThanOrEqual(8);
+  expect(new Set(variants.filter((variant) => variant.includes('became leader again'))).size).toBeGreaterThanOrEqual(8);
 });
 
 it('places snapshots before, inside and beyond stale entries', { tags: 'integration' }, async () => {
@@ -98,7 +98,7 @@ it('credits the case that leaves a follower stuck beyond the time limit', { tags
     --rate 60 --concurrency 18 --time-limit 40 --nemesis partition:case=snapshot-inside-tail --json --runs-dir`;
   const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
   expect(JSON.parse(stdout).hardCases).toContainEqual(
-    expect.objectContaining({ reached: true, outcome: expect.stringContaining('was not repaired') }),
+    expect.objectContaining({ reached: true, outcome: expect.stringContaining('never agreed with a leader') }),
   );
 });
 

@@ -66,7 +66,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     if (typeof system.image === 'function' && !announcedImages.has(system.image)) {
       announcedImages.add(system.image);
-      log(`calling image() of ${system.name}; if that builds the server, it can take minutes`);
+      log(`preparing the Docker image of ${system.name}; if it must be built, that can take minutes`);
     }
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) {

@@ -1,0 +1,72 @@
+import { formatElapsed, plural } from '../base/format.ts';
+import { formatWait } from '../checker/episodes.ts';
+import type { EndedEpisode } from '../controller/episode-feed.ts';
+import type { Terminal } from './terminal.ts';
+
+/** Of more episodes than this at once, as in a dense simulation, only the worst few are printed. */
+const maxEpisodes = 40;
+const worstEpisodes = 5;
+/** After so many episodes of one kind in a row, the rest of the row shares a line. */
+const maxRepeats = 3;
+
+const indent = ' '.repeat(10);
+
+/** Prints each fault or hard case of a run, and below it what the cluster did. */
+export class EpisodePrinter {
+  readonly #terminal: Pick<Terminal, 'logClauses'>;
+  /** These are the latest episodes, which are all of one kind. */
+  #row: EndedEpisode[] = [];
+
+  constructor(terminal: Pick<Terminal, 'logClauses'>) {
+    this.#terminal = terminal;
+  }
+
+  add(episodes: readonly EndedEpisode[]): void {
+    if (episodes.length > maxEpisodes) {
+      this.flush();
+      this.#printWorst(episodes);
+      return;
+    }
+    for (const episode of episodes) {
+      if (episode.kind !== this.#row[0]?.kind) {
+        this.flush();
+      }
+      this.#row.push(episode);
+      if (this.#row.length <= maxRepeats) {
+        this.#print(episode);
+      }
+    }
+  }
+
+  /** Prints the repeats that have been held back. */
+  flush(): void {
+    const repeats = this.#row.slice(maxRepeats);
+    this.#row = [];
+    if (repeats.length > 0) {
+      this.#print(repeats.length === 1 ? repeats[0]! : summarize(repeats));
+    }
+  }
+
+  #printWorst(episodes: readonly EndedEpisode[]): void {
+    const worst = episodes.toSorted((a, b) => b.stallNs - a.stallNs).slice(0, worstEpisodes);
+    for (const episode of worst.sort((a, b) => a.startNs - b.startNs)) {
+      this.#print(episode);
+    }
+    const rest = plural(episodes.length - worst.length, 'other fault');
+    this.#terminal.logClauses(indent, `Clients waited longest during these. The report has the ${rest}.`);
+  }
+
+  #print({ startNs, title, outcome }: EndedEpisode): void {
+    this.#terminal.logClauses(`${formatElapsed(startNs)}  `.padStart(indent.length), title);
+    this.#terminal.logClauses(`${indent}→ `, outcome);
+  }
+}
+
+function summarize(repeats: readonly EndedEpisode[]): EndedEpisode {
+  const stallNs = repeats.reduce((max, episode) => Math.max(max, episode.stallNs), 0);
+  return {
+    ...repeats[0]!,
+    title: `the same kind of fault ${plural(repeats.length, 'more time')}, until ${formatElapsed(repeats.at(-1)!.startNs)}`,
+    outcome: `the longest time without a successful request was ${formatWait(stallNs)}`,
+  };
+}
