@@ -13,6 +13,7 @@
 #   rest                     removes all faults, and lets calls pass unrecorded until the next `rules`.
 #   lose data|all            rolls back unsynced writes, but may leave a torn one. The node must have exited. `data` spares the image's own files,
 #                            and prints their paths, separated by tabs. See Agent::DataFiles.
+#   lost                     prints the writes that were rolled back so far, separated by tabs. See Agent::LostWrites.
 #   flip FRACTION BIT        flips a bit in the file that the node has synced, or else written, most often. Prints the offset and the path.
 #   flip-back OFFSET BIT PATH
 #   clocks PATCH ...         see Agent::Clock.
@@ -29,9 +30,10 @@ use lib "$FindBin::Bin/lib";
 use Agent::BitFlip;
 use Agent::Clock;
 use Agent::DataFiles qw(is_in_data_directory spared_files);
-use Agent::DiskCall qw(file_of is_output kind_of lines_of write_of);
+use Agent::DiskCall qw(data_of file_of is_output kind_of lines_of write_of);
 use Agent::DiskRules qw(apply_rules);
 use Agent::EventLoop qw(serve_requests wait_readable);
+use Agent::LostWrites;
 use Agent::Seccomp;
 use Agent::Syscall qw(make_syscall);
 use Agent::UndoLog;
@@ -47,6 +49,9 @@ my %counters      = map { $_ => 0 } @counter_names;
 
 my $clock    = Agent::Clock->new;
 my $undo_log = Agent::UndoLog->new;
+my $losses   = Agent::LostWrites->new;
+# The file that the node has synced last, and the time of that sync.
+my ($last_synced_file, $last_sync_time) = ('');
 # The files that the node has written, by device and inode, each as { handle, path, is_data, writes, syncs }. The handle also works while the node is down.
 my %written_files;
 # The flipped bits, by `BIT OFFSET PATH`.
@@ -85,7 +90,8 @@ sub handle_call {
   return handle_output($call)     if is_output($call);
   my ($path, $link) = file_of($call);
   return $seccomp->respond($call) if !defined $path || $path =~ $not_on_disk;
-  return                          if hold($call, ($kind eq 'fdatasync' ? 'sync' : $kind) . " $path");
+  $undo_log->mark_syncing(join ':', (stat $link)[0, 1]) if $kind eq 'fdatasync' && $link;
+  return if hold($call, ($kind eq 'fdatasync' ? 'sync' : $kind) . " $path");
 
   $counters{operations}++;
   $blocked_at //= "$kind of $path" if $calls_until_block && --$calls_until_block == 0;
@@ -150,7 +156,7 @@ sub inject_faults {
       $seccomp->respond($call, $errno);
     }
     else {
-      record_write($write, $link) if $write;
+      record_write($call, $write, $link) if $write;
       $seccomp->respond($call, $is_sync ? perform_sync($call->{name}, $link) : ());
     }
     notify_watches('after', $call);
@@ -164,7 +170,7 @@ sub inject_faults {
 }
 
 sub record_write {
-  my ($write, $link) = @_;
+  my ($call, $write, $link) = @_;
   if (!$written_files{ $write->{file} }) {
     sysopen my $handle, $link, O_RDWR or return;
     $written_files{ $write->{file} } = { handle => $handle, path => readlink($link) // '', is_data => is_in_data_directory($link), writes => 0, syncs => 0 };
@@ -172,7 +178,12 @@ sub record_write {
   my $file = $written_files{ $write->{file} };
   $file->{writes}++ if $write->{has_data};
   $file->{syncs}++  if $write->{is_synced};
-  return $undo_log->add($file->{handle}, $write);
+  ($last_synced_file, $last_sync_time) = ($write->{file}, time) if $write->{is_synced};
+  # The undo log reads the bytes that a write overwrites.
+  $losses->before_own_read($file->{handle}) if $write->{offset} < $write->{size};
+  my $other_sync_time = $last_synced_file eq $write->{file} ? undef : $last_sync_time;
+  my @notes = $write->{has_data} ? (time => time, data => data_of($call), other_sync_time => $other_sync_time) : ();
+  return $undo_log->add($file->{handle}, $write, @notes);
 }
 
 # Syncs a file on behalf of the node, so that the moment of completion is known. Returns the errno, or nothing if the node must make the call itself.
@@ -188,6 +199,7 @@ sub perform_sync {
   sysopen my $handle, $link, O_RDONLY or return;
   return $! + 0 if make_syscall($name, fileno $handle) != 0;
   $undo_log->mark_synced($file);
+  ($last_synced_file, $last_sync_time) = ($file, time);
   return 0;
 }
 
@@ -227,6 +239,7 @@ sub become_idle {
   forget_files();
   %counters = map { $_ => 0 } @counter_names;
   @rules    = ();
+  $losses   = Agent::LostWrites->new;
   $is_idle  = 1;
   return 'done';
 }
@@ -235,7 +248,9 @@ sub lose_unsynced_writes {
   my ($scope) = @_;
   my @spared = grep { $undo_log->is_dirty($_) } $scope eq 'all' ? () : spared_files(\%written_files);
   $undo_log->mark_synced($_) for @spared;
+  $losses->add_cut(time, $undo_log->logs);
   my ($lost, $torn) = $undo_log->roll_back;
+  $losses->finish_cut;
   $counters{lost} += $lost;
   $counters{torn} += $torn;
   return join "\t", sort map { $written_files{$_}{path} =~ tr/\t\n/ /r } @spared;
@@ -268,6 +283,7 @@ my %handlers = (
   'halt'      => \&block_all,
   'rest'      => \&become_idle,
   'lose'      => \&lose_unsynced_writes,
+  'lost'      => sub { join "\t", $losses->list },
   'flip'      => \&flip_bit,
   'flip-back' => \&restore_bit,
   'clocks'    => sub { $clock->configure(@_) },

@@ -200,6 +200,8 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
   const marks = countedKinds.flatMap((counted) => all.marks(counted));
   const activeFaults = faultsAt(faults, timesAt(marks, overview));
   const proofs = collectProofs(countedKinds, evidence);
+  const nearby = activeFaults.length === 0 ? faultsNear(faults, timesAt(proofs[0] ?? [], overview)) : undefined;
+  const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.details?.['after'] === 'final-power-cut';
 
   return {
     kind,
@@ -208,8 +210,8 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
     related: others.length === 0 ? undefined : Object.fromEntries(others.map((other) => [other, all.count(other)])),
     anomalies: [...indicesOfKinds(listed, [kind]), ...indicesOfKinds(listed, others)],
     operations: marks,
-    faults: activeFaults,
-    nearby: activeFaults.length === 0 ? faultsNear(faults, timesAt(proofs[0] ?? [], overview)) : undefined,
+    faults: followsCut ? [] : activeFaults,
+    nearby: followsCut ? { when: 'final-power-cut', faults: activeFaults } : nearby,
     precedesFaults: proofs.some((proof) => precedesFaults(proof, evidence)) ? true : undefined,
   };
 }

@@ -192,9 +192,12 @@ export interface Finding {
   readonly faults: readonly number[];
   /**
    * If `faults` is empty: the effective faults between the first and the last operation of the best
-   * example, or else the last one before it.
+   * example, or else the last one before it. If only the final power cut brought the finding
+   * about, they are the faults that were active during its operations.
    */
-  readonly nearby?: { readonly when: 'between' | 'before'; readonly faults: readonly number[] } | undefined;
+  readonly nearby?:
+    | { readonly when: 'between' | 'before' | 'final-power-cut'; readonly faults: readonly number[] }
+    | undefined;
   /** Set if the run has faults, but one of the anomalies occurred before the first. */
   readonly precedesFaults?: boolean | undefined;
 }

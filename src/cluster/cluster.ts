@@ -15,6 +15,7 @@ import type {
   DiskFault,
   LinkCondition,
   LinkTraffic,
+  LostWrite,
   PowerCutFiles,
   UnsyncedLoss,
 } from '../base/ports/conditions.ts';
@@ -197,6 +198,11 @@ export interface PowerFaults {
    * can tear. Only in simulations.
    */
   cutBeforeTearableSync?(node: string, timeoutMs: number, others: readonly string[]): Promise<string | null>;
+  /**
+   * Lists the writes that the node has lost in all cuts, with times of the cluster's clock. A
+   * simulation records them only if it is traced.
+   */
+  lostWrites(node: string): Promise<readonly LostWrite[]>;
 }
 
 /** Injects disk faults. An exit caused by a disk error does not count as a crash. */

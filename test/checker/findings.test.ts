@@ -146,21 +146,19 @@ describe('findings', () => {
   });
 
   it.each([
-    ['stale', [1, 13], '; while it developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
-    ['lost', [0, 1], '; while it developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
-    ['hang', [0], '; while it developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
-    ['no-recovery', [13], '; the last one before it: at 3.0 s, pause .*'],
-    ['duplicated', [0, 1], ''],
+    ['stale', [1, 13], 'while the anomaly developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
+    ['lost', [0, 1], 'while the anomaly developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
+    ['hang', [0], 'while the anomaly developed: at 1.0 s, kill .*; at 3.0 s, pause .*'],
+    ['no-recovery', [13], 'none was active at the time of the anomaly; the last one before it: at 3.0 s, pause .*'],
+    ['duplicated', [0, 1], 'none was active at the time of the anomaly'],
   ])('of kind %s name the faults near them if none was active', (kind, operations, expected) => {
     const faults = [...fault('kill', 1, 2, ['n1']), ...fault('pause', 3, 4, ['n1'])];
     const history = historyOf(...call(0), ...faults, ...call(10), ...call(20));
     const anomalies = [{ kind, sentence: '', operations }];
     const results = analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies }) });
     const texts = results.findings.map((finding) => describeNoFault(results, finding));
-    expect(texts).toEqual([
-      expect.stringMatching(new RegExp(`^none was active at the time of the anomaly${expected}$`)),
-    ]);
-    expect(results.findings[0]?.precedesFaults ?? false).toBe(expected === '');
+    expect(texts).toEqual([expect.stringMatching(`^${expected}$`)]);
+    expect(results.findings[0]?.precedesFaults ?? false).toBe(kind === 'duplicated');
   });
 
   it('count requests as acknowledged writes', () => {

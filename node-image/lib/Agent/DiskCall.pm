@@ -8,11 +8,12 @@ use Fcntl qw(O_APPEND O_DSYNC);
 use List::Util qw(min pairmap pairvalues sum0);
 use Agent::Files qw(read_file read_memory);
 
-our @EXPORT_OK = qw(file_of is_output kind_of lines_of write_of);
+our @EXPORT_OK = qw(data_of file_of is_output kind_of lines_of write_of);
 
 use constant {
   PATH_MAX         => 4096,
   MAX_OUTPUT_BYTES => 65_536,
+  MAX_DATA_BYTES   => 4096,
   SIZEOF_IOVEC     => 16,
   RWF_DSYNC        => 2,
   RWF_SYNC         => 4,
@@ -59,9 +60,27 @@ sub is_output {
 # Returns the lines that such a call prints.
 sub lines_of {
   my ($call) = @_;
+  return grep { length } split /[\r\n]/, join '', pairmap { read_memory($call->{thread}, $a, min($b, MAX_OUTPUT_BYTES)) } _buffers_of($call);
+}
+
+# Returns the last bytes that a call writes, or none if it copies them from a file.
+sub data_of {
+  my ($call) = @_;
+  my @buffers = $call->{name} =~ /write/ ? _buffers_of($call) : ();
+  my $data    = '';
+  while (@buffers && length $data < MAX_DATA_BYTES) {
+    my ($address, $length) = splice @buffers, -2;
+    my $count = min($length, MAX_DATA_BYTES - length $data);
+    $data = read_memory($call->{thread}, $address + $length - $count, $count) . $data;
+  }
+  return $data;
+}
+
+# Returns the address and the length of each buffer of a write.
+sub _buffers_of {
+  my ($call) = @_;
   my ($thread, $name, $args) = @{$call}{qw(thread name args)};
-  my @buffers = $name =~ /writev/ ? unpack 'Q*', read_memory($thread, $args->[1], SIZEOF_IOVEC * $args->[2]) : @{$args}[1, 2];
-  return grep { length } split /[\r\n]/, join '', pairmap { read_memory($thread, $a, min($b, MAX_OUTPUT_BYTES)) } @buffers;
+  return $name =~ /writev/ ? unpack 'Q*', read_memory($thread, $args->[1], SIZEOF_IOVEC * $args->[2]) : @{$args}[1, 2];
 }
 
 sub _descriptor_of {
@@ -114,7 +133,7 @@ sub _range_of {
   if ($name eq 'copy_file_range') {
     return ($args->[3] ? scalar unpack('Q', read_memory($thread, $args->[3], 8)) : undef, $args->[4]);
   }
-  my $length = sum0 pairvalues unpack 'Q*', read_memory($thread, $args->[1], SIZEOF_IOVEC * $args->[2]);
+  my $length = sum0 pairvalues _buffers_of($call);
   return ($name eq 'writev' || $args->[3] == CURRENT_POSITION ? undef : $args->[3], $length);
 }
 

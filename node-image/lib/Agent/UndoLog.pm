@@ -15,21 +15,36 @@ sub new {
 }
 
 # Call this before the write is executed. `$write` is the result of Agent::DiskCall::write_of, and `$handle` is open for reading and writing.
+# `%notes` are kept in the write's entry.
 sub add {
-  my ($self, $handle, $write) = @_;
+  my ($self, $handle, $write, %notes) = @_;
   my ($file, $offset, $length, $size) = @{$write}{qw(file offset length size)};
   # A synchronous write makes the whole file durable here, which a real disk may also do. So durable data is never rolled back.
   return $self->mark_synced($file) if $write->{is_synced};
   my $end = $write->{is_truncate} ? $size : min($offset + $length, $size);
   my $old_bytes = $end > $offset ? pread($handle, $offset, $end - $offset) : '';
   my $log = $self->{files}{$file} //= { handle => $handle, entries => [] };
-  push @{ $log->{entries} }, { offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
+  push @{ $log->{entries} }, { %notes, offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
   return;
 }
 
 sub is_dirty {
   my ($self, $file) = @_;
   return exists $self->{files}{$file};
+}
+
+# Returns the unsynced writes of each file, as { handle, entries }.
+sub logs {
+  my ($self) = @_;
+  return values %{ $self->{files} };
+}
+
+# Notes that the node has asked for a sync, which may never complete.
+sub mark_syncing {
+  my ($self, $file) = @_;
+  my $log = $self->{files}{$file} or return;
+  $_->{is_syncing} = 1 for @{ $log->{entries} };
+  return;
 }
 
 sub mark_synced {
@@ -48,7 +63,7 @@ sub clear {
 sub roll_back {
   my ($self) = @_;
   my ($lost, $torn) = (0, 0);
-  for my $log (values %{ $self->{files} }) {
+  for my $log ($self->logs) {
     my ($handle, $entries) = @{$log}{qw(handle entries)};
     my $surviving = $self->_surviving_prefix($handle, $entries->[0]);
     for my $entry (reverse @{$entries}) {

@@ -221,3 +221,31 @@ export type PowerCutFiles = 'data' | 'all';
 
 /** A simulated power cut loses a random subset of the unsynced changes, or all of them. */
 export type UnsyncedLoss = 'random' | 'all';
+
+/** Agent::DiskCall in `node-image/` has the same limit. */
+export const maxLostDataBytes = 4096;
+
+/** A write to a file that a power cut has lost or torn. Times are in nanoseconds. */
+export interface LostWrite {
+  /** The path that the file had just before the power cut. */
+  readonly path: string;
+  /** The time of the write. */
+  readonly timeNs: number;
+  /** The time of the power cut. */
+  readonly cutNs: number;
+  /** The length of the write. */
+  readonly bytes: number;
+  /** Up to 4,096 of the last bytes, as Latin-1. They may contain secrets. */
+  readonly data: string;
+  /** Set if the write was lost with the file's name, because this directory was not synced. */
+  readonly entry?: { readonly directory: string; readonly change: 'creation' | 'rename' } | undefined;
+  /** Whether the sync that would have saved the write had begun. */
+  readonly isSyncing: boolean;
+  /** The time of the node's last sync before the write, if that was of another file. */
+  readonly otherSyncNs?: number | undefined;
+  /**
+   * Whether the node read the file after a power cut, which tells its data from a debug log. Null
+   * if that cannot be known.
+   */
+  readonly isReadBack: boolean | null;
+}

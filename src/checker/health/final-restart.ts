@@ -47,11 +47,16 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
       return decisive;
     }
 
-    const advice = hasFinalPowerCut(history) ? powerAdvice : killAdvice;
+    const isPowerCut = hasFinalPowerCut(history);
+    const advice = isPowerCut ? powerAdvice : killAdvice;
     const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;
     return {
       ...decisive,
-      anomalies: decisive.anomalies.map((each) => ({ ...each, sentence: explain(each.sentence) })),
+      anomalies: decisive.anomalies.map((each) => ({
+        ...each,
+        sentence: explain(each.sentence),
+        ...(isPowerCut && { details: { ...each.details, after: 'final-power-cut' } }),
+      })),
     };
   };
 }

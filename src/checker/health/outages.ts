@@ -71,17 +71,20 @@ export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly num
   return last && { when: 'before', faults: [faults.indexOf(last)] };
 }
 
-/**
- * Says that no fault was active at the time of a finding, and names those that may have caused it
- * nevertheless.
- */
+/** Names the faults that may have caused a finding, although none was active at its marks. */
 export function describeNoFault(results: Results, { nearby }: Finding): string {
   if (nearby === undefined) {
     return 'none was active at the time of the anomaly';
   }
-  const label = nearby.when === 'between' ? 'while it developed' : 'the last one before it';
-  const names = abbreviate(nameEpisodes(results, nearby.faults), 3, String);
-  return `none was active at the time of the anomaly; ${label}: ${names.join('; ')}`;
+  const names = abbreviate(nameEpisodes(results, nearby.faults), 3, String).join('; ');
+  switch (nearby.when) {
+    case 'final-power-cut':
+      return `the final power cut of all nodes${names && `; before it: ${names}`}`;
+    case 'between':
+      return `while the anomaly developed: ${names}`;
+    case 'before':
+      return `none was active at the time of the anomaly; the last one before it: ${names}`;
+  }
 }
 
 /**

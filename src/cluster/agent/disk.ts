@@ -1,4 +1,4 @@
-import type { DiskFault } from '../../base/ports/conditions.ts';
+import type { DiskFault, LostWrite } from '../../base/ports/conditions.ts';
 import { formatDelay, type HelperProcess } from './helper.ts';
 import type { PacketFilter } from './packet-filter.ts';
 import type { AgentHandlers, DiskReport, ScopedBreakpoint } from './protocol.ts';
@@ -12,7 +12,7 @@ import type { AgentHandlers, DiskReport, ScopedBreakpoint } from './protocol.ts'
 export function diskHandlers(
   { request }: HelperProcess,
   filter: PacketFilter,
-): AgentHandlers<'disk' | 'stopDisk' | 'diskReport' | 'flipBit' | 'flipBack' | 'power'> {
+): AgentHandlers<'disk' | 'stopDisk' | 'diskReport' | 'flipBit' | 'flipBack' | 'power' | 'lostWrites'> {
   return {
     disk: ({ impairments }) => request(['rules', ...impairments.map(formatRule)].join(' ')),
     stopDisk: ({ atCall }) => request(`stop ${atCall}`),
@@ -29,6 +29,11 @@ export function diskHandlers(
       await filter.dropAll(state !== 'on');
       return state === 'off' ? (await request(`lose ${files}`)).split('\t').filter(Boolean) : [];
     },
+    lostWrites: async ({ originMs }) =>
+      (await request('lost'))
+        .split('\t')
+        .filter(Boolean)
+        .map((line) => parseLostWrite(line, originMs)),
   };
 }
 
@@ -52,6 +57,23 @@ function formatRule(diskFault: DiskFault): string {
     case 'slow':
       return `slow:${diskFault.operations.join('+')}:${formatDelay(diskFault.extra)}`;
   }
+}
+
+/** Parses a write as Agent::LostWrites lists it. */
+function parseLostWrite(line: string, originMs: number): LostWrite {
+  const [readBack, path = '', data = '', ...numbers] = line.split(',');
+  const [cutS = 0, timeS = 0, bytes = 0, isSyncing = 0, otherSyncS = 0] = numbers.map(Number);
+  const toNs = (unixS: number): number => Math.round((unixS * 1e3 - originMs) * 1e6);
+  return {
+    path: Buffer.from(path, 'hex').toString(),
+    timeNs: toNs(timeS),
+    cutNs: toNs(cutS),
+    bytes,
+    data: Buffer.from(data, 'hex').toString('latin1'),
+    isSyncing: isSyncing === 1,
+    otherSyncNs: otherSyncS === 0 ? undefined : toNs(otherSyncS),
+    isReadBack: readBack === 'unknown' ? null : readBack === 'yes',
+  };
 }
 
 /** Parses the helper's response to `counts`. Missing counts are 0. */

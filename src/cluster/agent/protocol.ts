@@ -6,6 +6,7 @@ import type {
   DiskCounters,
   DiskFault,
   LinkTraffic,
+  LostWrite,
   PowerCutFiles,
 } from '../../base/ports/conditions.ts';
 import type { Address } from '../../base/ports/network.ts';
@@ -132,6 +133,8 @@ export interface AgentCalls {
     params: { readonly state: 'silent' | 'off' | 'on'; readonly files?: PowerCutFiles };
     result: readonly string[];
   };
+  /** Lists the writes that power cuts have lost, with times since the Unix time `originMs`. */
+  lostWrites: { params: { readonly originMs: number }; result: readonly LostWrite[] };
   /**
    * Sends the connections of `callers` to ports 80 and 443 through a proxy to the stub on
    * `stubPort`.

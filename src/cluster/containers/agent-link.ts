@@ -51,6 +51,7 @@ export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]
   stopDisk: null,
   flipBit: null,
   power: [],
+  lostWrites: [],
   diskReport: parseDiskReport(''),
   uncorrectedWait: null,
 };

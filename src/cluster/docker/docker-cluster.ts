@@ -105,6 +105,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const cut: PowerFaults['cut'] = (node, files) => this.getPod(node).process.cutPower(files);
     return {
       cut,
+      lostWrites: async (node) =>
+        this.getPod(node).link.request('lostWrites', { originMs: this.clock.wallMs() - this.clock.nowNs() / 1e6 }),
       cutBeforeCall: async (node, call, timeoutMs, others = [], files) => {
         const blockedCall = await disks.blockBeforeCall(node, call, timeoutMs);
         await Promise.all([node, ...others].map((name) => cut(name, files)));

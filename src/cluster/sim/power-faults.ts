@@ -22,6 +22,7 @@ export function createPowerFaults(clock: Clock, nodeOf: (name: string) => SimNod
       return [];
     },
     cutBeforeCall,
+    lostWrites: async (name) => nodeOf(name).lostWrites(),
     cutBeforeTearableSync: (name, timeoutMs, others) => cutBeforeCall(name, 'tear', timeoutMs, others),
   };
 }

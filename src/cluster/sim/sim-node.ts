@@ -8,7 +8,7 @@
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
-import type { UnsyncedLoss } from '../../base/ports/conditions.ts';
+import type { LostWrite, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import type { ServerError } from '../../checker/health/failed-requests.ts';
@@ -103,6 +103,8 @@ export class SimNode {
   readonly impairments = new Set<string>();
   readonly flippedBits = new Set<FlippedBit>();
   readonly onFaultsChanged: () => void;
+  /** Lists the writes that power cuts have lost. There are none if tracing is off. */
+  readonly lostWrites: () => readonly LostWrite[];
   /** Appends the last lines of the current process to the trace. */
   endTrace: (() => void) | null = null;
   #work: PendingWork[] = [];
@@ -142,6 +144,7 @@ export class SimNode {
     this.#observers = observers;
     this.onFaultsChanged = observers.onFaultsChanged;
     host.disk.onCall((when, { kind, path, newPath }) => this.events.emitCall(when, kind, newPath ?? path));
+    this.lostWrites = observers.traceTime === null ? () => [] : host.disk.recordLostWrites();
     host.disk.onSync(() => observers.onStep?.('sync'));
   }
 

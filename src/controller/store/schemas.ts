@@ -88,7 +88,9 @@ export const resultsSchema = v.object({
       title: v.string(),
       count: number,
       related: v.optional(v.record(v.string(), number)),
-      nearby: v.optional(v.object({ when: v.picklist(['between', 'before']), faults: v.array(number) })),
+      nearby: v.optional(
+        v.object({ when: v.picklist(['between', 'before', 'final-power-cut']), faults: v.array(number) }),
+      ),
       precedesFaults: v.optional(v.boolean()),
       anomalies: v.array(number),
       operations: v.array(number),

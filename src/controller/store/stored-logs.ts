@@ -48,7 +48,11 @@ export function readServerErrors(folder: string): ServerErrors {
 }
 
 /** Reads a file of each node. A malformed one is ignored. */
-function readLists<Item>(folder: string, file: string, schema: v.GenericSchema<unknown, Item[]>): Map<string, Item[]> {
+export function readLists<Item>(
+  folder: string,
+  file: string,
+  schema: v.GenericSchema<unknown, Item[]>,
+): Map<string, Item[]> {
   const read = (node: string): Item[] => {
     try {
       const path = resolveFile(folder, `${runFiles.nodes}/${node}/${file}`, maxJsonBytes);

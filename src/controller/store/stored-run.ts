@@ -40,6 +40,7 @@ import { type Definitions, systemOf } from '../spec/definitions.ts';
 import { describeDuration, describeNodes, type RunSpec } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { versions } from '../versions.ts';
+import { fetchLostWrites, storeLostWrites } from './lost-writes.ts';
 import { moveRedacted } from './redacted-files.ts';
 import {
   createRunFolder,
@@ -133,6 +134,7 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
     recordEvent((operation) => recorder.record(operation), 'stopped', undefined);
   });
   const runFailure = await recordRun(request, cluster, recorder);
+  const lostWrites = runFailure === null ? await fetchLostWrites(cluster) : [];
 
   // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
   // the first error, because later ones are often consequences of it.
@@ -189,6 +191,9 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   try {
     writeRunJson(folder, runFiles.results, results);
     writeRunJson(folder, runFiles.test, test);
+    if (results.valid === false) {
+      storeLostWrites(folder, lostWrites, operations, recorder.originNs);
+    }
   } catch (error) {
     return addLateFailure(run, asChaosError(error, 'the results'));
   }

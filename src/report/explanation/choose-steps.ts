@@ -3,6 +3,7 @@
 
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
+import type { MissingSync } from './missing-sync.ts';
 
 export const maxSteps = 60;
 
@@ -34,6 +35,42 @@ export function chooseSteps(
     steps.sort((a, b) => a.timeNs - b.timeNs),
     focus,
     violation,
+  );
+}
+
+/**
+ * Chooses the steps again, with a missing sync as the cause. One that is in doubt gives way to a
+ * wrong step that `explanation` already names, unless that is only a read of what was left.
+ */
+export function withMissingSync(
+  explanation: Explanation,
+  allSteps: readonly ExplanationStep[],
+  focus: AnomalyFocus,
+  { write, cause, isCertain }: MissingSync,
+): Explanation {
+  const rival = explanation.cause;
+  const isRead = focus.operations.some(
+    ({ invocation, completion }) =>
+      focus.isRead(invocation) && completion !== null && completion.index === rival?.operation,
+  );
+  if (!isCertain && rival !== null && !rival.isDataLoss && !isRead) {
+    return explanation;
+  }
+
+  const isOnNode = ({ nodes }: ExplanationStep): boolean => nodes.includes(cause.nodes[0]!);
+  const cut = allSteps.findLast((step) => step.kind === 'crash' && isOnNode(step) && step.timeNs <= cause.timeNs);
+  const restart = allSteps.find((step) => step.kind === 'start' && isOnNode(step) && step.timeNs >= cause.timeNs);
+  // A trace may have the write already, with its data.
+  const traced = allSteps.find(({ timeNs, text }) => timeNs === write.timeNs && text.startsWith(write.text));
+  const steps = allSteps.map(
+    (step): ExplanationStep => ([cut, restart, traced].includes(step) ? { ...step, priority: 1, isCited: true } : step),
+  );
+  // A simulated restart can have the same time as the cut, and must stay behind the cause.
+  steps.splice(cut === undefined ? 0 : allSteps.indexOf(cut) + 1, 0, ...(traced ? [cause] : [write, cause]));
+  return selectSteps(
+    steps.sort((a, b) => a.timeNs - b.timeNs),
+    focus,
+    cause,
   );
 }
 

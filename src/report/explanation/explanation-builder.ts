@@ -104,8 +104,12 @@ export class ExplanationBuilder {
     for (const node of nodes) {
       this.#traceExplainer?.addPowerLoss?.(node);
     }
-    const text = 'Final restart: all nodes lose their power and their unsynced writes, and start again';
-    this.#addStep({ timeNs, kind: 'event', nodes, text, priority: 2 });
+    const text = 'The final power cut: all nodes lose their power and their unsynced writes';
+    this.#addStep({ timeNs, kind: 'crash', nodes, text, priority: 2 });
+  }
+
+  addFinalRestart(nodes: readonly string[], timeNs: number): void {
+    this.#addStep({ timeNs, kind: 'start', nodes, text: 'The power returns, and all nodes restart', priority: 2 });
   }
 
   /** Adds a node's unexpected exit to the explanation. */

@@ -52,11 +52,16 @@ function responderOf(pair: Pair): string | undefined {
 
 /** Describes a request, such as `Client 3 sends to n1: write x 5`. */
 function describeRequest(invocation: Operation): string {
-  const { process, node, f, key, value } = invocation;
+  return `Client ${invocation.process} sends to ${invocation.node ?? 'a node'}: ${formatRequest(invocation)}`;
+}
+
+/** Formats an operation with its arguments, such as `write x 5`. */
+export function formatRequest(invocation: Operation): string {
+  const { f, key, value } = invocation;
   const name = key === undefined ? f : `${f} ${key}`;
   const argument = previewValue(describeLogRequest(invocation) ?? value ?? undefined, maxValueLength);
   const request = f === 'txn' ? formatTransaction(value) : `${name} ${argument}`.trimEnd();
-  return `Client ${process} sends to ${node ?? 'a node'}: ${truncateText(request, 2 * maxValueLength)}`;
+  return truncateText(request, 2 * maxValueLength);
 }
 
 /**

@@ -10,16 +10,19 @@
 
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
+import { readLostWrites } from '../../controller/store/lost-writes.ts';
 import { MergedTraces } from '../../controller/store/merged-traces.ts';
 import { traceFilesIn } from '../../controller/store/trace-files.ts';
-import { eventsOf } from '../../history/events.ts';
+import { eventsOf, isEventStart } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import { type Pair, pairOperations } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
-import { chooseSteps, withStallCause } from './choose-steps.ts';
+import { chooseSteps, withMissingSync, withStallCause } from './choose-steps.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
+import { findMissingSync, focusOn } from './missing-sync.ts';
 import { StepSampler } from './run-steps.ts';
 import { stallStep } from './stall-step.ts';
 import { earliestViolationStep } from './violation-step.ts';
@@ -72,7 +75,10 @@ export async function readDiagram(
   const exampleIndices = findings.flatMap(({ anomalies }) => anomalies.slice(0, 1));
   const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
   const focuses = examples.map((anomaly) => chooseFocus(anomaly, operations, pairs));
-  const explained = [...focuses, ...unknownVerdictFocus(results, operations)].map(createFeed);
+  const lostWrites = focuses.length === 0 ? [] : readLostWrites(folder);
+  const missingSyncs = focuses.map((focus) => findMissingSync(lostWrites, { focus, pairs, spec: test.options }));
+  const extended = focuses.map((focus, index) => focusOn(missingSyncs[index] ?? null, focus));
+  const explained = [...extended, ...unknownVerdictFocus(results, operations)].map(createFeed);
   const wholeRun = createFeed(wholeRunFocus(results.findings, operations, pairs));
   const sampler = new StepSampler(run, wholeRun.focus);
 
@@ -85,7 +91,12 @@ export async function readDiagram(
   const explanations = explained.map((feed, index) => {
     const { focus, builder } = feed;
     const violation = index === 0 ? earliestViolationStep(operations) : undefined;
-    const explanation = chooseSteps(feed.finish({ isComplete }), focus, violation);
+    const steps = feed.finish({ isComplete });
+    const explanation = chooseSteps(steps, focus, violation);
+    const missingSync = missingSyncs[index];
+    if (missingSync) {
+      return withMissingSync(explanation, steps, focus, missingSync);
+    }
     const step = focus.stall && stallStep(focus.stall, operations, builder.describeStall());
     return step && violation === undefined ? withStallCause(explanation, step) : explanation;
   });
@@ -134,6 +145,10 @@ async function feedTraces(
 
 interface HistoryEvent {
   readonly timeNs: number;
+  /** The index in the history orders events of the same time. Those without one come first. */
+  readonly index?: number | undefined;
+  /** A simulated node reads its files at the instant of its restart, which must come first. */
+  readonly isRestart?: boolean;
   readonly addTo: (builder: ExplanationBuilder) => void;
 }
 
@@ -156,7 +171,9 @@ class ViewFeed {
     this.builder = builder;
     this.#delayNs = delayNs;
     const all = [...events, ...focus.operations.flatMap(operationEvents)];
-    const inRange = all.filter(({ timeNs }) => timeNs <= focus.untilNs).sort((a, b) => a.timeNs - b.timeNs);
+    const inRange = all
+      .filter(({ timeNs }) => timeNs <= focus.untilNs)
+      .sort((a, b) => a.timeNs - b.timeNs || (a.index ?? 0) - (b.index ?? 0));
     const end: HistoryEvent = { timeNs: focus.untilNs, addTo: () => builder.reachAnomaly() };
     this.#pending = [...inRange, end].reverse();
   }
@@ -169,8 +186,9 @@ class ViewFeed {
   }
 
   #hasEventDueBefore(timeNs: number): boolean {
-    const next = this.#pending.at(-1);
-    return next !== undefined && next.timeNs + this.#delayNs < timeNs;
+    const dueNs = timeNs - this.#delayNs;
+    const next = this.#pending.findLast((event) => event.timeNs !== dueNs || event.isRestart);
+    return next !== undefined && next.timeNs <= dueNs;
   }
 
   finish(traces: { readonly isComplete: boolean }): readonly ExplanationStep[] {
@@ -183,11 +201,18 @@ class ViewFeed {
 
 function operationEvents(pair: Pair): HistoryEvent[] {
   const { invocation, completion } = pair;
-  const request: HistoryEvent = { timeNs: invocation.time ?? 0, addTo: (builder) => builder.addInvocation(pair) };
+  const request: HistoryEvent = {
+    timeNs: invocation.time ?? 0,
+    index: invocation.index,
+    addTo: (builder) => builder.addInvocation(pair),
+  };
   if (completion === null || completion === invocation) {
     return [request];
   }
-  return [request, { timeNs: completion.time ?? 0, addTo: (builder) => builder.addCompletion(pair) }];
+  return [
+    request,
+    { timeNs: completion.time ?? 0, index: completion.index, addTo: (builder) => builder.addCompletion(pair) },
+  ];
 }
 
 /** Returns the events that belong in every diagram: faults, crashes and restarts. */
@@ -196,14 +221,28 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
   const add = (timeNs: number, addTo: HistoryEvent['addTo']) => events.push({ timeNs, addTo });
   for (const [index, fault] of results.faults.entries()) {
     const { startTime, endTime, stopTime = endTime } = fault;
-    add(startTime, (builder) => builder.addFaultStart(fault, index));
+    events.push({
+      timeNs: startTime,
+      index: fault.operations[0],
+      addTo: (builder) => builder.addFaultStart(fault, index),
+    });
     if (stopTime !== undefined) {
-      add(stopTime, (builder) => builder.addFaultEnd(fault, index, stopTime));
+      const isRestart = nodesWith(fault, 'down').length > 0;
+      events.push({
+        timeNs: stopTime,
+        index: fault.operations.at(-1),
+        isRestart,
+        addTo: (builder) => builder.addFaultEnd(fault, index, stopTime),
+      });
     }
   }
 
-  for (const { time = 0, value } of eventsOf(operations, 'final-power-cut')) {
-    add(time, (builder) => builder.addFinalPowerCut(value, time));
+  for (const { index, time = 0, value } of eventsOf(operations, 'final-power-cut')) {
+    const cutNs = operations.find((operation) => isEventStart(operation, 'final-power-cut'))?.time ?? time;
+    events.push(
+      { timeNs: cutNs, index, addTo: (builder) => builder.addFinalPowerCut(value, cutNs) },
+      { timeNs: time, index, isRestart: true, addTo: (builder) => builder.addFinalRestart(value, time) },
+    );
   }
 
   // A restart is not recorded, but the node's next successful response proves it.

@@ -24,7 +24,9 @@ export function faultsAt(atNs: number, provenNs: number, finding: Finding, { ban
   const seen = named.length + others.length > 0 ? 'Also seen' : 'Seen';
   const line = (band: FaultSpan): Html =>
     html`<div>${faultName(band, endNs)} <span class="note nowrap">${describeTiming(band, atNs)}</span></div>`;
-  return html`${active.length === 0 && `${none} was active at that time.`}
+  const isFinalCut = finding.nearby?.when === 'final-power-cut';
+  const inactive = isFinalCut ? 'The final power cut of all nodes.' : `${none} was active at that time.`;
+  return html`${(active.length === 0 || isFinalCut) && inactive}
 ${named.map(line)}
 ${others.length > 0 && otherFaults(others, endNs)}
 ${finding.precedesFaults === true && html`<div><b>${seen} without a fault</b>, before the first one began.</div>`}`;

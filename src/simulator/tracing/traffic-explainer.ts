@@ -237,8 +237,10 @@ class TrafficExplainer implements TraceExplainer {
     const step = this.#files.explain(timeNs, call);
     // Data that was lost before the anomaly's operations began cannot be theirs.
     const isEarlier = timeNs < this.#focus.fromNs && this.#focus.anomaly.kind !== 'node-crash';
+    // For a lost write, the report has better evidence: the disk's own record of what it has lost.
+    const isBlameless = isEarlier || this.#focus.anomaly.kind === 'lost';
     if (step !== null) {
-      this.#onStep(isEarlier ? { ...step, isViolation: false } : step);
+      this.#onStep(isBlameless ? { ...step, isViolation: false } : step);
     }
   }
 

@@ -6,6 +6,7 @@ import { splitDiskPath } from '../../base/ports/disk-path.ts';
 import type { DiskExecutor } from './disk-scheduler.ts';
 import { fileAt, fileOperation, makeDirectory, openFile, readFile, remove, rename, splitPath } from './file-calls.ts';
 import { find, findDirectory, type StoredDirectory, type StoredFile } from './file-tree.ts';
+import type { LossRecorder } from './loss-recorder.ts';
 import type { VirtualProcess } from './process.ts';
 
 /** Maps each locked directory to the process holding the lock. */
@@ -18,13 +19,15 @@ interface DiskPortDeps {
   readonly perform: DiskExecutor;
   /** Throws if the disk is full. */
   readonly checkSpace: () => void;
+  readonly recorder: LossRecorder | undefined;
 }
 
 /**
  * Implements `Disk` for one process. Each method hands `perform` an effect on the file tree, which
  * runs later, when the call completes. An error that the effect throws goes to the call's callback.
  */
-export function diskPort({ root, process, locks, perform, checkSpace }: DiskPortDeps): Disk {
+export function diskPort(deps: DiskPortDeps): Disk {
+  const { root, process, locks, perform, checkSpace } = deps;
   const call = <T>(kind: DiskOperationKind, path: string, done: Callback<T>, effect: () => T): void =>
     perform(fileOperation(kind, path, effect), done);
 
@@ -34,10 +37,14 @@ export function diskPort({ root, process, locks, perform, checkSpace }: DiskPort
         if (access === 'read' && fileAt(root, path) === null) {
           throw new ChaosError('ENOENT', 'no such file');
         }
-        return createDiskFile(openFile(root, splitPath(path), checkSpace), path, perform, checkSpace);
+        return createDiskFile(openFile(root, splitPath(path), checkSpace), path, deps);
       }),
     readFile: (path, done) => call('read', path, done, () => readFile(root, splitPath(path))),
-    list: (path, done) => call('list', path, done, () => findDirectory(root, splitPath(path)).list()),
+    list: (path, done) =>
+      perform(
+        { ...fileOperation('list', path, () => findDirectory(root, splitPath(path)).list()), isListing: true },
+        done,
+      ),
     makeDirectory: (path, done) =>
       call('make-directory', path, done, () => makeDirectory(root, splitPath(path), checkSpace)),
     rename: (from, to, done) =>
@@ -87,7 +94,7 @@ interface FileCall {
   readonly onError?: () => void;
 }
 
-function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, checkSpace: () => void): DiskFile {
+function createDiskFile(file: StoredFile, path: string, { perform, checkSpace, recorder }: DiskPortDeps): DiskFile {
   let closed = false;
   const call = <T>({ kind, byteCount = 0, onError = () => {} }: FileCall, done: Callback<T>, effect: () => T): void => {
     // A call that began before `close` still succeeds.
@@ -116,7 +123,9 @@ function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, c
         if (position + written.length > file.size) {
           checkSpace();
         }
-        file.applyChange({ kind: 'write', position, bytes: written });
+        const change = { kind: 'write', position, bytes: written } as const;
+        file.applyChange(change);
+        recorder?.addWrite(file, path, change);
       });
     },
     writeDurably: (position, bytes, done) => writeThenSync(diskFile, position, bytes, done),

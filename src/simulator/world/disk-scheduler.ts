@@ -4,7 +4,8 @@ import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import type { VirtualClock } from './clock.ts';
 import { ActiveDiskFaults } from './disk-faults.ts';
-import type { DiskOperation, FileOperation } from './file-calls.ts';
+import { type DiskOperation, type FileOperation, isSync } from './file-calls.ts';
+import type { LossRecorder } from './loss-recorder.ts';
 import type { VirtualProcess } from './process.ts';
 
 /** The simulated duration of one disk operation, and its error, if any. */
@@ -51,6 +52,7 @@ export class DiskScheduler {
   readonly errorCounts = { ENOSPC: 0, EIO: 0 };
   onSync: (() => void) | null = null;
   onCall: DiskCallListener | null = null;
+  recorder: LossRecorder | undefined;
   readonly #clock: VirtualClock;
   readonly #random: Random;
   readonly #decide: (operation: DiskOperation) => DiskOutcome;
@@ -164,6 +166,7 @@ export class DiskScheduler {
     const decision = this.#decide(operation);
     const { extraNs, error } = this.faults.sampleEffect(operation.kind);
     this.counters.operations += 1;
+    this.recorder?.beginCall(operation);
     // The call may outlast the fault, which must know at its end whether it has failed any.
     const isDoomed = decision.error === null && error !== null;
     this.errorCounts.EIO += isDoomed ? 1 : 0;
@@ -173,6 +176,7 @@ export class DiskScheduler {
 
     const applyEffect = (): Outcome<T> => {
       const outcome = runOperation(operation, decision.error ?? error);
+      this.recorder?.endCall(operation);
       if (outcome.ok) {
         return outcome;
       }
@@ -227,10 +231,6 @@ export class DiskScheduler {
     this.#killPoint = null;
     kill(callName);
   }
-}
-
-export function isSync(kind: DiskOperationKind): boolean {
-  return kind === 'fdatasync' || kind === 'sync-directory';
 }
 
 function runOperation<T>({ kind, path, effect, onError }: FileOperation<T>, error: string | null): Outcome<T> {

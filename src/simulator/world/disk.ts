@@ -10,6 +10,7 @@ import type {
   DiskCounters,
   DiskFault,
   DiskOperationKind,
+  LostWrite,
   UnsyncedLoss,
 } from '../../base/ports/conditions.ts';
 import type { Disk } from '../../base/ports/disk.ts';
@@ -18,10 +19,11 @@ import type { Random } from '../../base/random.ts';
 import type { VirtualClock } from './clock.ts';
 import { sampleDelayNs } from './delays.ts';
 import { diskPort, type Locks } from './disk-port.ts';
-import { type DiskOutcome, DiskScheduler, isSync } from './disk-scheduler.ts';
-import { type DiskOperation, fileAt, splitPath } from './file-calls.ts';
+import { type DiskOutcome, DiskScheduler } from './disk-scheduler.ts';
+import { type DiskOperation, fileAt, isSync, splitPath } from './file-calls.ts';
 import { FileStore, memoryFileSystem } from './file-system.ts';
 import { find, losePower, StoredDirectory } from './file-tree.ts';
+import { LossRecorder } from './loss-recorder.ts';
 import type { VirtualProcess } from './process.ts';
 
 /**
@@ -90,6 +92,11 @@ export interface MemoryDisk {
   /** Durably replaces the content of a file, if it exists. */
   overwrite(path: string, bytes: Uint8Array): void;
   counters(): DiskCounters;
+  /**
+   * Begins to record the writes that power losses discard, which costs time and memory. Call it
+   * before a process starts. Returns a function that lists them.
+   */
+  recordLostWrites(): () => readonly LostWrite[];
   /** Whether the error was caused by a fault injected into this disk. */
   isInjectedError(error: Error): boolean;
   /** Whether a disk call that a fault has slowed is still in progress. */
@@ -127,7 +134,15 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     kind === 'fdatasync' && fileAt(root, path)?.hasTearableWrite === true;
 
   return {
-    port: (process) => diskPort({ root, process, locks, checkSpace, perform: scheduler.executorFor(process) }),
+    port: (process) =>
+      diskPort({
+        root,
+        process,
+        locks,
+        checkSpace,
+        recorder: scheduler.recorder,
+        perform: scheduler.executorFor(process),
+      }),
     files: (process, processClock) =>
       memoryFileSystem({
         store,
@@ -135,13 +150,19 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
         runSync: (operation) => scheduler.runSync(process, operation),
         runAsync: scheduler.executorFor(process),
         checkSpace,
+        recorder: scheduler.recorder,
       }),
 
-    crash: () => scheduler.abortPendingCalls(),
+    crash: () => {
+      scheduler.abortPendingCalls();
+      scheduler.recorder?.abortCalls();
+    },
     powerLoss: (powerLossRandom, extent = 'random', uncountedPath) => {
       scheduler.abortPendingCalls();
       const uncounted = uncountedPath === undefined ? null : fileAt(root, uncountedPath);
-      const { lost, torn } = losePower(root, powerLossRandom, extent, uncounted);
+      scheduler.recorder?.beginCut();
+      const { lost, torn, changes } = losePower(root, powerLossRandom, extent, uncounted);
+      scheduler.recorder?.endCut(changes);
       damage.lostWrites += lost;
       damage.tornWrites += torn;
     },
@@ -178,6 +199,11 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       file?.applyChange({ kind: 'truncate', length: 0 });
       file?.applyChange({ kind: 'write', position: 0, bytes });
       file?.markSynced(file.changeCount);
+    },
+    recordLostWrites: () => {
+      const recorder = new LossRecorder(root, () => clock.nowNs());
+      scheduler.recorder = recorder;
+      return () => recorder.lostWrites();
     },
     counters: () => ({ ...scheduler.counters, ...damage, refused: { ...scheduler.errorCounts } }),
     isWaitingForSlowCall: () => scheduler.isWaitingForSlowCall(),

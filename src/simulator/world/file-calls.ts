@@ -12,6 +12,8 @@ export interface DiskOperation {
   readonly path: string;
   /** Only for a rename: the file's new path. */
   readonly newPath?: string;
+  /** Whether the call lists a directory. Other cheap calls have the kind `list` too. */
+  readonly isListing?: boolean;
   /** The number of bytes to write; 0 for all other operations. */
   readonly byteCount: number;
 }
@@ -23,6 +25,10 @@ export interface DiskOperation {
 export interface FileOperation<T> extends DiskOperation {
   readonly effect: () => T;
   readonly onError?: () => void;
+}
+
+export function isSync(kind: DiskOperationKind): boolean {
+  return kind === 'fdatasync' || kind === 'sync-directory';
 }
 
 export function fileOperation<T>(

@@ -22,6 +22,7 @@ import {
 } from './file-calls.ts';
 import { findDirectory, type Inode, StoredDirectory, StoredFile } from './file-tree.ts';
 import { wallOriginMs } from './host-time.ts';
+import type { LossRecorder } from './loss-recorder.ts';
 
 type MutableStatus = { -readonly [Name in keyof FileStatus]: FileStatus[Name] };
 
@@ -123,11 +124,19 @@ export interface FileSystemDeps {
   readonly runAsync: <T>(operation: FileOperation<T>, done: Callback<T>) => void;
   /** Throws if the disk is full. */
   readonly checkSpace: () => void;
+  readonly recorder: LossRecorder | undefined;
 }
 
 /** Creates one process's view of the file system. File descriptors do not outlive the process. */
-export function memoryFileSystem({ store, clock, runSync, runAsync, checkSpace }: FileSystemDeps): FileSystem {
-  const operations: Operations = new ProcessFiles(store, clock, checkSpace);
+export function memoryFileSystem({
+  store,
+  clock,
+  runSync,
+  runAsync,
+  checkSpace,
+  recorder,
+}: FileSystemDeps): FileSystem {
+  const operations: Operations = new ProcessFiles(store, clock, checkSpace, recorder);
   return {
     callSync: (name, ...args) => runSync(operations[name](...args)),
     callAsync: (name, args, done) => runAsync(operations[name](...args), done),
@@ -144,13 +153,15 @@ class ProcessFiles implements Operations {
   readonly #root: StoredDirectory;
   readonly #clock: Clock;
   readonly #checkSpace: () => void;
+  readonly #recorder: LossRecorder | undefined;
   readonly #descriptors = new Map<number, Descriptor>();
 
-  constructor(store: FileStore, clock: Clock, checkSpace: () => void) {
+  constructor(store: FileStore, clock: Clock, checkSpace: () => void, recorder: LossRecorder | undefined) {
     this.#store = store;
     this.#root = store.root;
     this.#clock = clock;
     this.#checkSpace = checkSpace;
+    this.#recorder = recorder;
   }
 
   open(path: string, flags: OpenFlags): FileOperation<number> {
@@ -224,7 +235,9 @@ class ProcessFiles implements Operations {
         if (start + copy.length > inode.size) {
           this.#checkSpace();
         }
-        inode.applyChange({ kind: 'write', position: start, bytes: copy });
+        const change = { kind: 'write', position: start, bytes: copy } as const;
+        inode.applyChange(change);
+        this.#recorder?.addWrite(inode, file.path, change);
         if (flags.sync) {
           inode.markSynced(inode.changeCount);
         }
@@ -287,10 +300,11 @@ class ProcessFiles implements Operations {
   }
 
   list(path: string): FileOperation<ReturnType<FileSyscalls['list']>> {
-    return fileOperation('list', path, () => {
+    const operation = fileOperation('list', path, () => {
       const directory = findDirectory(this.#root, splitPath(path));
       return directory.list().map((name) => ({ name, isDirectory: directory.get(name) instanceof StoredDirectory }));
     });
+    return { ...operation, isListing: true };
   }
 
   makeDirectory(path: string, mode: number): FileOperation<void> {

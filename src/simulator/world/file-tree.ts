@@ -141,10 +141,11 @@ export class StoredFile {
       return;
     }
 
-    const changes = this.#takeUnsynced(this.changeCount).map(splitIntoSectors);
+    const unsynced = this.#takeUnsynced(this.changeCount);
+    const changes = unsynced.map(splitIntoSectors);
     const nextSurvives = this.#drawSurvivalRule(random, extent, changes.flat().length);
 
-    for (const parts of changes) {
+    for (const [index, parts] of changes.entries()) {
       let survivorCount = 0;
       for (const part of parts) {
         if (!nextSurvives()) {
@@ -152,6 +153,9 @@ export class StoredFile {
         }
         this.#durable.apply(part);
         survivorCount += 1;
+      }
+      if (survivorCount < parts.length) {
+        loss.changes.push(unsynced[index]!);
       }
       if (survivorCount === 0) {
         loss.lost += 1;
@@ -193,6 +197,8 @@ type FileImage = Extract<DiskImage, { readonly kind: 'file' }>;
 interface PowerLossStats {
   lost: number;
   torn: number;
+  /** The changes to files among them. */
+  readonly changes: FileChange[];
 }
 
 export type FileChange =
@@ -445,7 +451,7 @@ export function losePower(
   extent: UnsyncedLoss,
   uncounted?: Inode | null,
 ): PowerLossStats {
-  const loss = { lost: 0, torn: 0 };
+  const loss: PowerLossStats = { lost: 0, torn: 0, changes: [] };
 
   // Collect the whole tree: the loop also visits what it adds.
   const all = new Set<Inode>([root]);
@@ -470,7 +476,7 @@ export function losePower(
 
   for (const inode of all) {
     if (inode instanceof StoredFile) {
-      inode.losePower(random, extent, inode === uncounted ? { lost: 0, torn: 0 } : loss);
+      inode.losePower(random, extent, inode === uncounted ? { lost: 0, torn: 0, changes: [] } : loss);
     }
   }
   return loss;

@@ -141,6 +141,7 @@ const diskOperations: readonly AgentOperation[] = [
   'flipBit',
   'flipBack',
   'power',
+  'lostWrites',
   'watch',
   'takeEvents',
   'unwatch',

@@ -1,0 +1,88 @@
+// `nodes/<name>/lost-writes.json` lists the writes that power cuts have lost in an invalid run.
+//
+// A file's contents may have secrets that no redaction would recognize, such as one that is split
+// between two writes. So only those of its words are stored that the redacted history has too.
+
+import { join } from 'node:path';
+import * as v from 'valibot';
+import type { LostWrite } from '../../base/ports/conditions.ts';
+import { redactData } from '../../base/secrets/secrets.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Operation } from '../../history/operation.ts';
+import { traitsOf } from '../../history/operation-traits.ts';
+import { makeDirectories, runFiles, writeRunFile } from './run-folder.ts';
+import { readLists } from './stored-logs.ts';
+
+const fileName = 'lost-writes.json';
+
+/** A lost write whose times are those of the history. */
+export interface StoredLostWrite extends Omit<LostWrite, 'data'> {
+  readonly node: string;
+  /** The words of the data that also occur in the keys and values of clients' writes. */
+  readonly words: readonly string[];
+  /** Whether all the data was searched, and is text. */
+  readonly isText: boolean;
+}
+
+const schema = v.array(
+  v.object({
+    path: v.string(),
+    timeNs: v.number(),
+    cutNs: v.number(),
+    bytes: v.number(),
+    entry: v.optional(v.object({ directory: v.string(), change: v.picklist(['creation', 'rename']) })),
+    isSyncing: v.boolean(),
+    otherSyncNs: v.optional(v.number()),
+    isReadBack: v.nullable(v.boolean()),
+    words: v.array(v.string()),
+    isText: v.boolean(),
+  }),
+);
+
+type LostWritesByNode = readonly (readonly [node: string, writes: readonly LostWrite[]])[];
+
+/** Call this before the nodes' files are copied, which would count as reading them back. */
+export function fetchLostWrites({ nodes, power }: Cluster): Promise<LostWritesByNode> {
+  // If an agent is gone, the report only lacks a cause.
+  return Promise.all(nodes.map(async (node) => [node, (await power?.lostWrites(node).catch(() => [])) ?? []] as const));
+}
+
+export function storeLostWrites(
+  folder: string,
+  lost: LostWritesByNode,
+  redactedHistory: readonly Operation[],
+  originNs: number,
+): void {
+  const traits = traitsOf(redactedHistory);
+  const updates = redactedHistory.filter((operation) => operation.process !== 'nemesis' && !traits.isRead(operation));
+  let known: ReadonlySet<string> | undefined;
+
+  for (const [node, writes] of lost.filter(([, { length }]) => length > 0)) {
+    known ??= new Set(updates.flatMap(({ key, value }) => wordsIn([key, value])));
+    const stored = writes.map(({ data, timeNs, cutNs, otherSyncNs, ...write }) => ({
+      ...redactData(write),
+      timeNs: timeNs - originNs,
+      cutNs: cutNs - originNs,
+      otherSyncNs: otherSyncNs === undefined ? undefined : otherSyncNs - originNs,
+      words: [...new Set(wordsIn(data))].filter((word) => known?.has(word)),
+      isText: data.length === write.bytes && /^[\s -~]*$/.test(data),
+    }));
+    const directory = join(folder, runFiles.nodes, node);
+    makeDirectories(directory);
+    writeRunFile(directory, fileName, JSON.stringify(stored));
+  }
+}
+
+export function readLostWrites(folder: string): StoredLostWrite[] {
+  return [...readLists(folder, fileName, schema)].flatMap(([node, writes]) =>
+    writes.map((write) => ({ ...write, node })),
+  );
+}
+
+/** Returns the runs of letters and digits in the strings and numbers of a value. */
+export function wordsIn(value: unknown): string[] {
+  if (typeof value === 'object' && value !== null) {
+    return Object.values(value).flatMap(wordsIn);
+  }
+  return String(value ?? '').match(/[a-z\d]+/gi) ?? [];
+}

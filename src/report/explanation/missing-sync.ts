@@ -1,0 +1,235 @@
+// Finds the missing fsync behind an anomaly, among the writes that power cuts have lost.
+//
+// Most lost writes are harmless. One is blamed only if it belongs to an acknowledged operation, the
+// cut came before the anomaly showed, and the node reads the file when it restarts. The cause is
+// stated as a fact only if no link in that chain is in doubt. Otherwise it begins with "Possibly",
+// and ends with what is not known.
+
+import { plural } from '../../base/format.ts';
+import { familyOf } from '../../checker/findings.ts';
+import { type Anomaly, formatList } from '../../checker/verdict.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { type StoredLostWrite, wordsIn } from '../../controller/store/lost-writes.ts';
+import { nodeOf, type Pair, writtenValue } from '../../history/operation.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import { formatTime, previewValue } from '../format.ts';
+import { formatRequest, maxValueLength } from './operations.ts';
+
+export interface MissingSync {
+  /** The operation that was acknowledged before it was durable. */
+  readonly operation: Pair;
+  readonly write: ExplanationStep;
+  /** This step has the time of the power cut. */
+  readonly cause: ExplanationStep;
+  readonly isCertain: boolean;
+}
+
+interface Evidence {
+  readonly focus: AnomalyFocus;
+  readonly pairs: readonly Pair[];
+  readonly spec: Pick<RunSpec, 'nodes' | 'backend'>;
+}
+
+/** A lost write that may belong to an operation, with reasons to doubt that it is the cause. */
+interface Suspect {
+  readonly operation: Pair;
+  readonly write: StoredLostWrite;
+  readonly hasValue: boolean;
+  readonly doubts: readonly string[];
+  /** The other nodes that have lost the same operation. */
+  readonly others: readonly string[];
+}
+
+/** These families and kinds of anomalies can follow from a forgotten write. */
+const symptoms = [
+  ...['loss', 'order', 'staleness', 'isolation', 'sessions'],
+  ...['duplicated', 'stale-version', 'stale-token', 'oversold'],
+];
+/** The times of a container's writes are converted through a clock with whole milliseconds. */
+const dockerToleranceNs = 2e6;
+/** If an anomaly cites no write, this many of the last ones before a power cut are examined. */
+const maxUncited = 200;
+
+const startOf = ({ invocation }: Pair): number => invocation.time ?? 0;
+const endOf = ({ completion }: Pair): number => completion?.time ?? Number.POSITIVE_INFINITY;
+
+export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evidence): MissingSync | null {
+  const { focus } = evidence;
+  const { kind, details } = focus.anomaly;
+  const isSymptom = symptoms.includes(familyOf(kind) ?? kind) || details?.['missing'] !== undefined;
+  // A forgotten write can make a node repeat itself, but cannot put a value into a read twice.
+  const isReadTwice = kind === 'duplicated' && focus.operations.some(({ invocation }) => focus.isRead(invocation));
+  if (!isSymptom || isReadTwice || focus.stall !== undefined) {
+    return null;
+  }
+
+  const { fromNs, untilNs } = periodOfLoss(focus);
+  const writes = lost.filter(({ isReadBack, cutNs }) => isReadBack !== false && cutNs <= untilNs);
+  const lastCutNs = writes.reduce((latest, { cutNs }) => Math.max(latest, cutNs), -1);
+  const [best] = operationsBefore(lastCutNs, evidence)
+    .flatMap((operation) => suspectsOf(operation, writes, evidence))
+    .filter(({ write }) => write.cutNs >= fromNs)
+    .sort((a, b) => Number(b.hasValue) - Number(a.hasValue) || a.doubts.length - b.doubts.length);
+  if (best === undefined) {
+    return null;
+  }
+
+  const { node, timeNs, cutNs, bytes, path } = best.write;
+  const step = { kind: 'event', nodes: [node], priority: 1, isCited: true } as const;
+  return {
+    operation: best.operation,
+    write: { ...step, timeNs, text: `${node} writes ${plural(bytes, 'byte')} to ${path}` },
+    cause: { ...step, timeNs: cutNs, text: describe(best), isViolation: true },
+    isCertain: best.doubts.length === 0,
+  };
+}
+
+/** Extends a focus to the acknowledgement and the power cut, which its anomaly may not cite. */
+export function focusOn(missing: MissingSync | null, focus: AnomalyFocus): AnomalyFocus {
+  if (missing === null) {
+    return focus;
+  }
+  const operations = [...new Set([...focus.operations, missing.operation])];
+  return { ...focus, operations, untilNs: Math.max(focus.untilNs, missing.cause.timeNs) };
+}
+
+/** Returns the period in which a power cut can have caused the anomaly. */
+function periodOfLoss({ anomaly, operations, cited, isRead, fromNs, untilNs }: AnomalyFocus) {
+  const proof = operations.filter(({ invocation }) => cited.has(invocation.index));
+  const reads = proof.filter(({ invocation }) => isRead(invocation));
+  if (anomaly.kind === 'lost' && proof.length === 1 && reads.length === 0) {
+    // Only the end of the history proves that an element of a queue is lost.
+    return { fromNs, untilNs: Number.POSITIVE_INFINITY };
+  }
+  if (anomaly.details?.['missing'] !== undefined && reads.length === proof.length) {
+    return { fromNs: 0, untilNs };
+  }
+  // An element that a read has returned was not lost by then.
+  const sightings = reads.filter((read) => hasElement(read, anomaly) === true);
+  return { fromNs: Math.max(fromNs, ...sightings.map(startOf)), untilNs };
+}
+
+/** Whether a read returned the element that an anomaly is about. Null if that does not apply. */
+function hasElement({ completion }: Pair, { details }: Anomaly): boolean | null {
+  const element = details?.['element'];
+  const isComparable = element !== undefined && typeof element !== 'object' && completion?.type === 'ok';
+  return isComparable && completion.f === 'read' && Array.isArray(completion.value)
+    ? completion.value.includes(element)
+    : null;
+}
+
+/** Returns the acknowledged writes whose loss would explain the anomaly, latest first. */
+function operationsBefore(cutNs: number, { focus, pairs }: Evidence): Pair[] {
+  const { details = {}, kind } = focus.anomaly;
+  const isCandidate = (pair: Pair): boolean =>
+    pair.completion?.type === 'ok' && !focus.isRead(pair.invocation) && startOf(pair) <= cutNs;
+  const shown = focus.operations.filter(({ invocation }) => kind !== 'lost' || focus.cited.has(invocation.index));
+
+  // A sum depends on all earlier additions, and an id may come from an earlier reservation.
+  const isCumulative = details['missing'] !== undefined || details['id'] !== undefined;
+  const earlier = isCumulative
+    ? pairs.filter((pair) => pair.invocation.key === details['key'] && startOf(pair) < focus.fromNs)
+    : [];
+  return [...earlier.filter(isCandidate).slice(-maxUncited), ...shown.filter(isCandidate)].sort(
+    (a, b) => endOf(b) - endOf(a),
+  );
+}
+
+function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence: Evidence): Suspect[] {
+  const { focus, spec } = evidence;
+  const toleranceNs = spec.backend === 'sim' ? 0 : dockerToleranceNs;
+  const words = writtenWords(operation);
+  const keyWords = wordsIn(operation.invocation.key);
+  const hasWords = (write: StoredLostWrite, sought: readonly string[]) =>
+    sought.every((word) => write.words.includes(word));
+  const hasValue = (write: StoredLostWrite) => words.length > 0 && hasWords(write, words);
+  const isInTime = ({ timeNs }: StoredLostWrite) => timeNs <= endOf(operation) + toleranceNs;
+  // A text without the lost element is some other write. A sum or an id may be stored changed.
+  const mayEncode = ({ isText }: StoredLostWrite) => !isText || familyOf(focus.anomaly.kind) === undefined;
+
+  const related = lost
+    .filter(({ timeNs }) => timeNs >= startOf(operation) - toleranceNs)
+    .filter((write) =>
+      isInTime(write) ? hasValue(write) || mayEncode(write) : hasValue(write) && hasWords(write, keyWords),
+    );
+  const losers = [...new Set(related.map(({ node }) => node))];
+  const timelyLosers = new Set(related.filter(isInTime).map(({ node }) => node));
+  const unaffected = spec.nodes.filter((node) => !losers.includes(node));
+
+  // Replication must survive the loss of a copy on which the acknowledgement did not depend.
+  const isDatabase = (node: string) => !spec.nodes.includes(node);
+  const isResponsible = ({ node }: StoredLostWrite) =>
+    node === nodeOf(operation) || isDatabase(node) || timelyLosers.size > spec.nodes.length / 2;
+
+  return related
+    .filter((write) => isResponsible(write) && !wasGoneBefore(write, operation, evidence))
+    .map((write) => {
+      const { node, isReadBack, entry, otherSyncNs = Number.NEGATIVE_INFINITY } = write;
+      const doubts = [
+        !hasValue(write) && 'this write belongs to that operation',
+        !isInTime(write) && 'the value had been written before',
+        !isProvenLost(operation, focus) && 'this loss led to the anomaly',
+        isReadBack === null && `${node} reads that file when it starts`,
+        entry === undefined && otherSyncNs >= startOf(operation) && `another file that ${node} synced has a copy`,
+        !isDatabase(node) && unaffected.length > 0 && `${formatList(unaffected)} had a copy`,
+      ].filter((doubt) => doubt !== false);
+      return { operation, write, hasValue: hasValue(write), doubts, others: losers.filter((other) => other !== node) };
+    });
+}
+
+/** Returns the words by which the data of an operation is recognized in a file. */
+function writtenWords({ invocation, completion }: Pair): string[] {
+  const { value, key } = invocation;
+  if (Array.isArray(value) && value.every(Array.isArray)) {
+    // A transaction is a list of `[function, key, value]`, in which reads have no value yet.
+    return wordsIn(value.map((part) => part[2]));
+  }
+  return wordsIn(writtenValue(invocation) ?? key ?? completion?.value);
+}
+
+/** Whether the anomaly itself says that the system has forgotten this operation. */
+function isProvenLost({ invocation }: Pair, { anomaly, cited }: AnomalyFocus): boolean {
+  return (
+    cited.has(invocation.index) &&
+    (['lost', 'stale-read'].includes(anomaly.kind) || anomaly.details?.['id'] !== undefined)
+  );
+}
+
+/** Whether the node's last read before the power cut lacked the element already. */
+function wasGoneBefore({ node, cutNs }: StoredLostWrite, operation: Pair, { focus, pairs }: Evidence): boolean {
+  if (focus.anomaly.details?.['element'] === undefined) {
+    return false;
+  }
+  const lastRead = pairs.findLast(
+    (pair) =>
+      endOf(pair) <= cutNs &&
+      nodeOf(pair) === node &&
+      pair.invocation.key === operation.invocation.key &&
+      hasElement(pair, focus.anomaly) !== null,
+  );
+  return lastRead !== undefined && startOf(lastRead) > endOf(operation) && !hasElement(lastRead, focus.anomaly);
+}
+
+function describe({ operation, write, hasValue, doubts, others }: Suspect): string {
+  const { invocation, completion } = operation;
+  const { node, path, entry, isSyncing } = write;
+  const missing = entry === undefined ? 'missing fsync' : 'missing fsync of a directory';
+  const mistake = isSyncing ? 'response before the end of fsync' : missing;
+  const title = doubts.length === 0 ? `A ${mistake}` : `Possibly a ${mistake}`;
+
+  const hasResult = invocation.value == null && completion?.value != null;
+  const result = hasResult ? ` with the result ${previewValue(completion.value, maxValueLength)}` : '';
+  const acknowledged = `${nodeOf(operation) ?? 'a node'} acknowledged client ${invocation.process}'s “${formatRequest(invocation)}”${result} at ${formatTime(endOf(operation))}`;
+  const size = plural(write.bytes, 'byte');
+  const written = `${node} wrote ${hasValue ? `it (${size})` : size} to ${path} at ${formatTime(write.timeNs)}`;
+  const target = entry === undefined ? 'the file' : `the directory ${entry.directory}`;
+  const unsynced = `${isSyncing ? 'was still syncing' : 'had not synced'} ${target}`;
+  const loss = entry === undefined ? 'lost that write' : `undid the file's ${entry.change}`;
+
+  return [
+    `${title}: ${acknowledged}`,
+    `${written}, but ${unsynced} when the power cut at ${formatTime(write.cutNs)} ${loss}`,
+    ...(others.length > 0 ? [`${formatList(others)} lost such a write too`] : []),
+    ...(doubts.length > 0 ? [`The run does not show whether ${doubts.join(', or whether ')}`] : []),
+  ].join('. ');
+}

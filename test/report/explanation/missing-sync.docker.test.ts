@@ -1,0 +1,23 @@
+// @module-tag slow
+
+import { describe, expect, it } from 'vitest';
+import { needsDocker } from '../../support/needs.ts';
+import { earlyCut, explainCarelessRun } from './careless-run.ts';
+
+describe.skipIf(!(await needsDocker()))('a power cut in Docker', { timeout: 240_000 }, () => {
+  const explain = (style: string, nemesis: string) =>
+    explainCarelessRun(`--backend docker --workload unique-ids --option style=${style} --nemesis ${nemesis}`);
+  const cut = 'power:at=1:for=0.1';
+
+  it.each([
+    ['first-sync-only', earlyCut, /^A missing fsync: .* to \/data\/db /],
+    ['unsynced-contents', cut, /^A missing fsync: .* to \/data\/db /],
+    ['unawaited-sync', `${cut},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: .* to \/data\/db /],
+  ])('shows the mistake %s', async (style, nemesis, expected) => {
+    expect((await explain(style, nemesis)).cause).toMatch(expected);
+  });
+
+  it('does not blame a debug log for a value that stayed in memory', async () => {
+    expect((await explain('in-memory', cut)).cause).not.toMatch(/fsync|debug/);
+  });
+});

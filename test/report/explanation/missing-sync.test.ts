@@ -1,0 +1,105 @@
+import { describe, expect, it } from 'vitest';
+import type { StoredLostWrite } from '../../../src/controller/store/lost-writes.ts';
+import { type Operation, pairOperations } from '../../../src/history/operation.ts';
+import { chooseFocus } from '../../../src/report/explanation/focus.ts';
+import { findMissingSync } from '../../../src/report/explanation/missing-sync.ts';
+import { earlyCut, explainCarelessRun } from './careless-run.ts';
+
+describe('the evidence for a missing sync', () => {
+  const lostWrite: StoredLostWrite = {
+    ...{ node: 'n1', path: '/data/db', timeNs: 1.5e9, cutNs: 5e9, bytes: 9 },
+    ...{ words: ['k', '7'], isText: true, isSyncing: false, isReadBack: true },
+  };
+
+  /** n1 adds 7 from 1 to 2 s. A read returns `firstRead` at 4 s, and another nothing at 7 s. */
+  function causeOf(changes: Partial<StoredLostWrite>[], { nodes = ['n1'], firstRead = [7] } = {}) {
+    const calls = [
+      ['add', 1, 7],
+      ['read', 3, firstRead],
+      ['read', 6, []],
+    ] as const;
+    const history = calls.flatMap(([f, second, value], at): Operation[] => {
+      const call = { process: 0, node: 'n1', f, key: 'k', value };
+      return [
+        { ...call, index: 2 * at, type: 'invoke', time: second * 1e9 },
+        { ...call, index: 2 * at + 1, type: 'ok', time: (second + 1) * 1e9 },
+      ];
+    });
+    const pairs = pairOperations(history);
+    const anomaly = { kind: 'lost', sentence: '', operations: [0, 1, 3, 5], details: { element: 7, key: 'k' } };
+    const focus = chooseFocus(anomaly, history, pairs);
+    const lost = changes.map((change) => ({ ...lostWrite, ...change }));
+    return findMissingSync(lost, { focus, pairs, spec: { nodes, backend: 'sim' } })?.cause.text;
+  }
+  const nodes = ['n1', 'n2', 'n3'];
+
+  it.each([
+    ['the only node lost the value', causeOf([{}])],
+    [
+      'all replicas lost it',
+      causeOf(
+        nodes.map((node) => ({ node })),
+        { nodes },
+      ),
+    ],
+    ['the database lost it', causeOf([{ node: 'db' }], { nodes })],
+  ])('is conclusive if %s', (_, cause) => {
+    expect(cause).toMatch(/^A missing fsync: n1 acknowledged .*add k 7.* at 2.000 s.*\/data\/db at 1.500 s/);
+  });
+
+  it.each([
+    ['the data is binary', causeOf([{ words: [], isText: false }])],
+    ['the file may be a log', causeOf([{ isReadBack: null }])],
+    ['a write-ahead log may have the value', causeOf([{ otherSyncNs: 1.2e9 }])],
+    ['other replicas may have it', causeOf([{}], { nodes })],
+    ['the write came after the response', causeOf([{ timeNs: 3e9 }])],
+  ])('is in doubt if %s', (_, cause) => {
+    expect(cause).toMatch(/^Possibly .* does not show whether/);
+  });
+
+  it.each([
+    ['the node never reads the file', causeOf([{ isReadBack: false }])],
+    ['the write has another value', causeOf([{ words: ['k', '6'] }])],
+    ['the write came before the request', causeOf([{ timeNs: 0.5e9 }])],
+    ['the value was read after the cut', causeOf([{ cutNs: 2.5e9 }])],
+    ['the cut came after the anomaly', causeOf([{ cutNs: 8e9 }])],
+    ['only one follower lost the value', causeOf([{ node: 'n2' }], { nodes })],
+    ['a failover had dropped it before the cut', causeOf([{}], { nodes, firstRead: [] })],
+  ])('is lacking if %s', (_, cause) => {
+    expect(cause).toBeUndefined();
+  });
+});
+
+describe('a simulated power cut', { tags: 'integration' }, () => {
+  const explain = (style: string, workload: string, nemesis: string) =>
+    explainCarelessRun(
+      `--backend sim --recovery-timeout 3 --option style=${style} --workload ${workload} --nemesis ${nemesis}`,
+    );
+  const cuts = 'power:every=0.7:for=0.1';
+
+  it.each([
+    ['no-sync', 'set', cuts, /^A missing fsync: .*add k.* to \/data\/db /],
+    ['no-sync', 'register', cuts, /^A missing fsync: .*write .* to \/data\/db /],
+    ['no-sync', 'unique-ids', cuts, /^A missing fsync: .*generate.* to \/data\/db /],
+    ['no-sync', 'counter', cuts, /^Possibly a missing fsync: .*add .* to \/data\/db /],
+    ['unsynced-contents', 'set', cuts, /^A missing fsync: .* to \/data\/db /],
+    ['unsynced-rename', 'set', cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
+    ['unsynced-creation', 'set', cuts, /missing fsync of a directory: .*directory \/data .*creation/],
+    ['unawaited-sync', 'set', `${cuts},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: /],
+  ])('shows the mistake %s in the workload %s', async (style, workload, nemesis, expected) => {
+    const { cause, output } = await explain(style, workload, nemesis);
+    expect(cause).toMatch(expected);
+    expect(/none was active/i.test(output)).toBe(false);
+  });
+
+  it('is drawn before the restart, and named as the fault, if it is the final one', async () => {
+    const { steps, output } = await explain('first-sync-only', 'set', earlyCut);
+    expect(steps.map(({ text }) => text).join('\n')).toMatch(/final power cut.*\nA missing fsync.*\n.*restart\nn1 /);
+    expect(/faults: +the final power cut/.test(output)).toBe(true);
+    expect(/none was active/i.test(output)).toBe(false);
+  });
+
+  it('does not blame a debug log for a value that stayed in memory', async () => {
+    expect((await explain('in-memory', 'set', cuts)).cause).not.toMatch(/fsync|debug/);
+  });
+});
