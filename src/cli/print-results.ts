@@ -19,6 +19,7 @@ import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatCoverage } from '../nightly/report/coverage-section.ts';
 import { failureFacts, reproduceCommand, titleOf } from '../nightly/report/format.ts';
 import { describeNotTested, unavailableNames } from '../report/digest.ts';
+import { describeSignature } from '../report/format.ts';
 import { situationNouns } from '../search/swarm/situations.ts';
 import { printRun, printScenario } from './print-run.ts';
 import {
@@ -245,7 +246,7 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
 function printFailureGroups(terminal: Terminal, invalid: readonly SwarmRunResult[]): void {
   for (const { signature, runs } of groupBySignature(invalid)) {
     terminal.printRow(false, `seed ${runs[0]!.seed}`, signature.title);
-    printVerbatim(terminal, 'signature', signature.id);
+    printVerbatim(terminal, 'signature', describeSignature(signature.id));
     const companions = oftenOccursWith(signature.id, invalid).map((id) => `\noften occurs with ${id}`);
     printNotes(terminal, [
       ['example', signature.sentence],

@@ -2,6 +2,7 @@ import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
+import { describeSignature } from '../report/format.ts';
 import { type Note, printDigest, printNotes, printReportPath, printVerbatim } from './print-verdict.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -25,7 +26,7 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
   printNotes(terminal, notes);
   printDetached(terminal, run.detached);
   for (const { id } of run.signatures) {
-    printVerbatim(terminal, 'signature', id);
+    printVerbatim(terminal, 'signature', describeSignature(id));
   }
   printVerbatim(terminal, 'reproduce', run.command);
   printReportPath(terminal, run.report);

@@ -97,3 +97,8 @@ function previewDeliveries(value: DeliveriesValue, maxLength: number): string {
 export function markSimulated(headline: string, backend: 'docker' | 'sim'): string {
   return backend === 'sim' ? `${headline} (simulated)` : headline;
 }
+
+/** Adds the purpose of a signature to its id, which alone means little to a new user. */
+export function describeSignature(id: string): string {
+  return `${id} (identifies this failure across runs)`;
+}

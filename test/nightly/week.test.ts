@@ -54,7 +54,7 @@ it('follows five overlapping bugs through a week', { tags: 'slow', timeout: 1_80
         const found = currentFailures(record).map((failure) => {
           const bug = bugOf(failure);
           const issue = issues.find(({ body }) =>
-            body.includes(`signature:** ${escapeMarkdown(failure.signature.id)}\n`),
+            body.includes(`signature:** ${escapeMarkdown(`${failure.signature.id} (identifies`)}`),
           );
           expect.soft(bugsByIssue.get(issue) ?? bug, 'two bugs share an issue').toBe(bug);
           bugsByIssue.set(issue, bug);

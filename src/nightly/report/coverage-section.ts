@@ -1,4 +1,6 @@
 import { formatCount, plural } from '../../base/format.ts';
+import { describeScenario } from '../../controller/scenarios/table.ts';
+import { hardCases } from '../../nemesis/paced/agenda.ts';
 import { type Content, type Html, html } from '../../report/html.ts';
 import { situationKinds, situationNouns } from '../../search/swarm/situations.ts';
 import { coverageWindow, isReached } from '../coverage.ts';
@@ -13,7 +15,7 @@ export function coverageSection({ coverage }: NightlyRecord, pastRuns: readonly 
   const period = count === 1 ? 'this nightly run' : `the last ${count} nightly runs`;
   const missed = byKind(coverage.filter(({ reachedRecently }) => !reachedRecently)).map(
     ({ nouns, entries }) =>
-      html`<li><b>${plural(entries.length, ...nouns)}:</b> ${entries.map(({ name }) => name).join('; ')}</li>`,
+      html`<li><b>${plural(entries.length, ...nouns)}:</b><ul>${entries.map((entry) => html`<li>${describe(entry)}</li>`)}</ul></li>`,
   );
   const gaps =
     missed.length === 0
@@ -47,9 +49,20 @@ function formatShare({ nouns, entries }: KindCoverage): string {
   return `${entries.filter(isReached).length} of ${plural(entries.length, ...nouns)}`;
 }
 
+/** The name of a scenario or a hard case says little, so its description follows. */
+function describe({ kind, name }: CoverageEntry): string {
+  if (kind === 'scenario') {
+    return describeScenario(name);
+  }
+  const title = kind === 'hard-case' && hardCases.find((each) => each.name === name)?.title;
+  return title ? `${name}: ${title}` : name;
+}
+
 function table(kind: KindCoverage): Html {
   const cell = (runs: number): Html => html`<td class="num">${formatCount(runs)}</td>`;
-  const rows = kind.entries.map(({ name, docker, sim }) => html`<tr><td>${name}</td>${cell(docker)}${cell(sim)}</tr>`);
+  const rows = kind.entries.map(
+    (entry) => html`<tr><td>${describe(entry)}</td>${cell(entry.docker)}${cell(entry.sim)}</tr>`,
+  );
   return html`<details class="situations"><summary>${formatShare(kind)}</summary>
 <table><thead><tr><th>${kind.nouns[0]}</th><th class="num">runs in containers</th><th class="num">simulated runs</th></tr></thead>
 <tbody>${rows}</tbody></table></details>

@@ -3,6 +3,7 @@ import { formatCount, truncateText } from '../../base/format.ts';
 import { flagOf } from '../../base/options.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
+import { describeSignature } from '../../report/format.ts';
 import type { Failure, LedgerEntry, NightlyRef, RunCounts } from '../nightly-record.ts';
 
 export function titleOf({ system, signature: { workload, title } }: LedgerEntry): string {
@@ -22,7 +23,7 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
     accepted: failure.reason,
     [cause ? 'cause' : 'example']: hasDetails && truncateText(cause || signature.sentence, 1000),
     source: signature.source,
-    signature: `${signature.id} (identifies this failure across runs)`,
+    signature: describeSignature(signature.id),
     note: failure.oftenOccursWith?.length && `often occurs with ${failure.oftenOccursWith.join('; ')}`,
     'first seen': state !== 'new' && formatNightlyRun(firstSeen),
     'last good': isOpen && lastGood && formatNightlyRun(lastGood),
