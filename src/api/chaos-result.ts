@@ -31,8 +31,8 @@ export interface ChaosResult {
   /** Everything that `raft-chaos run --json` prints. */
   readonly details: RunsResult;
   /**
-   * Throws a ChaosError unless the verdict is valid. Its message explains the failure and names the
-   * reports. It also has the property `shrunk`.
+   * Throws a ChaosError unless the verdict is valid. Its message has the failure, its cause if one
+   * is known, and the report's path. It also has the property `shrunk`.
    */
   assertValid(): void;
 }
@@ -87,10 +87,15 @@ function summarizeSwarm(swarm: SwarmResult): Summary {
   if (swarm.unknownReason !== null) {
     lines.push(swarm.unknownReason);
   }
+  const original = asChecked(worstRun(swarm));
   if (shrunk !== null) {
+    // Shrinking may remove the operations that were the evidence for the cause.
+    if (shrunk.cause === undefined && original?.cause !== undefined) {
+      lines.push(`Cause: ${original.cause}`);
+    }
     lines.push(`Shrunk run: ${shrunk.summary}`);
   }
-  lines.push(...describeRun(shrunk ?? asChecked(worstRun(swarm))));
+  lines.push(...describeRun(shrunk ?? original));
 
   const warnings = swarm.warnings.map(({ sentence }) => sentence);
   return { ...stored, warnings, shrunk, explanation: lines.join('\n') };
