@@ -281,6 +281,11 @@ export interface TraceExplainer {
    * null if the traces show no cause.
    */
   describeStall?(): StallCause | null;
+  /**
+   * Describes how the anomaly's failed request calls one of these dependencies, which it names in
+   * `nodes`. Returns null if the traces do not show that.
+   */
+  describeCall?(dependencies: readonly string[]): Pick<ExplanationStep, 'nodes' | 'text' | 'source'> | null;
   /** Called when the power returns to a node. */
   addPowerLoss?(node: string): void;
   /**

@@ -227,11 +227,13 @@ export interface Disruption extends Period {
   /** Such as `F2 (kill)`. */
   readonly name: string;
   readonly description: string;
+  /** A crash has no fault. */
+  readonly fault?: FaultRecord;
   /** Whether a request to a node may fail because of it. */
   excuses(request: Period & { readonly node: string }): boolean;
 }
 
-interface Service {
+export interface Service {
   /** The nodes that serve clients. */
   readonly nodes: readonly string[];
   readonly dependencies: readonly string[];
@@ -261,7 +263,7 @@ export function disruptionsOf(history: readonly Operation[], service: Service): 
       periods.some((period) => overlap(period, request)) ||
       (beginNs <= request.endNs && damaged.some((node) => mayShareState || node === request.node));
     const description = `${nemesis} ${fault.description}`;
-    return { kind, name: `F${number} (${nemesis})`, description, beginNs, endNs, excuses };
+    return { kind, name: `F${number} (${nemesis})`, description, fault, beginNs, endNs, excuses };
   });
 
   const crashes = eventsOf(history, 'node-crash').map(({ time = 0, value: { node, restart } }): Disruption => {

@@ -14,7 +14,7 @@ import {
 import { finalRestartIndex } from '../../checker/health/final-restart.ts';
 import type { MachineLoad } from '../../checker/health/machine.ts';
 import { checkShutdowns, shutdownWarnings } from '../../checker/health/shutdowns.ts';
-import { disruptionsOf } from '../../checker/health/timeline.ts';
+import { disruptionsOf, type Service } from '../../checker/health/timeline.ts';
 import type { ErrorGroup } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -23,6 +23,11 @@ interface ServiceChecks {
   readonly checkers: Readonly<Record<string, Checker>>;
   readonly warnings: readonly string[];
   readonly errors?: readonly ErrorGroup[];
+}
+
+export function serviceOf({ system, nodes, recoveryTimeoutMs }: RunSpec): Service {
+  const recoveryNs = Math.max(recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6;
+  return { ...system, nodes, recoveryNs, fallbackNs: system.fallbackMs * 1e6 };
 }
 
 export function checkService(
@@ -39,16 +44,15 @@ export function checkService(
     return { checkers: {}, warnings: [], errors };
   }
 
-  const recoveryNs = Math.max(spec.recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6;
-  const fallbackNs = system.fallbackMs * 1e6;
+  const service = serviceOf(spec);
   const run: ServiceRun = {
     history,
     successes: requests.filter(({ completion }) => completion.type === 'ok'),
     failures: failures.filter((failure) => !isExpected(failure, system.expectedErrors)),
-    disruptions: disruptionsOf(history, { ...system, nodes: spec.nodes, recoveryNs, fallbackNs }),
+    disruptions: disruptionsOf(history, service),
     machine,
     opTimeoutNs: spec.opTimeoutMs[0] * 1e6,
-    recoveryNs,
+    recoveryNs: service.recoveryNs,
   };
 
   const { result, warnings } = checkErrors(run);

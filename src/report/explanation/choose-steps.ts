@@ -101,11 +101,17 @@ function selectSteps(
 }
 
 /** Makes a stall's step the cause. If a wrong step came before the stall, it is quoted too. */
-export function withStallCause({ steps, cause, omitted }: Explanation, stall: ExplanationStep): Explanation {
+export function withStallCause(explanation: Explanation, stall: ExplanationStep): Explanation {
+  const { cause } = explanation;
   const step = cause?.isViolation
     ? { ...stall, text: `${stall.text}. Earlier, ${cause.text}`, source: cause.source }
     : stall;
-  return { steps: [...steps, step].sort((a, b) => a.timeNs - b.timeNs), cause: step, omitted };
+  return withCause(explanation, step);
+}
+
+/** Adds a step that sums up evidence from the whole run, and makes it the cause. */
+export function withCause({ steps, omitted }: Explanation, cause: ExplanationStep): Explanation {
+  return { steps: [...steps, cause].sort((a, b) => a.timeNs - b.timeNs), cause, omitted };
 }
 
 /**

@@ -71,6 +71,11 @@ export class ExplanationBuilder {
     this.#hasTraceGap ||= !this.#isPastAnomaly;
   }
 
+  /** A call's response may lie in a gap of the traces. */
+  describeCall(dependencies: readonly string[]) {
+    return this.#hasTraceGap ? null : (this.#traceExplainer?.describeCall?.(dependencies) ?? null);
+  }
+
   /** A stall shows in what nodes do not do, so traces with a gap cannot explain it. */
   describeStall(): StallCause | null {
     return this.#hasTraceGap ? null : (this.#traceExplainer?.describeStall?.() ?? null);

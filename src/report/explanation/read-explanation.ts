@@ -8,6 +8,7 @@
 // views. Each view has a *focus*, which says what it is about and when it ends, and a `ViewFeed`,
 // which interleaves the history's events with the trace lines.
 
+import { serviceOf } from '../../controller/check/check-service.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { readLostWrites } from '../../controller/store/lost-writes.ts';
@@ -16,13 +17,15 @@ import { traceFilesIn } from '../../controller/store/trace-files.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import { type Pair, pairOperations } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
-import { chooseSteps, withMissingSync, withStallCause } from './choose-steps.ts';
+import { chooseSteps, withCause, withMissingSync, withStallCause } from './choose-steps.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
 import { findMissingSync, focusOn } from './missing-sync.ts';
+import { optionalOutageStep } from './optional-outage.ts';
+import { repeatedIdStep } from './repeated-id.ts';
 import { StepSampler } from './run-steps.ts';
 import { stallStep } from './stall-step.ts';
 import { earliestViolationStep } from './violation-step.ts';
@@ -89,7 +92,7 @@ export async function readDiagram(
   sampler.add(wholeRun.finish({ isComplete }));
   sampler.addOperations(pairs);
   const explanations = explained.map((feed, index) => {
-    const { focus, builder } = feed;
+    const { focus } = feed;
     const violation = index === 0 ? earliestViolationStep(operations) : undefined;
     const steps = feed.finish({ isComplete });
     const explanation = chooseSteps(steps, focus, violation);
@@ -97,8 +100,7 @@ export async function readDiagram(
     if (missingSync) {
       return withMissingSync(explanation, steps, focus, missingSync);
     }
-    const step = focus.stall && stallStep(focus.stall, operations, builder.describeStall());
-    return step && violation === undefined ? withStallCause(explanation, step) : explanation;
+    return violation === undefined ? withInferredCause(explanation, feed, run) : explanation;
   });
   // The whole run gets the room in the page that the explanations leave.
   const explanationBytes = Buffer.byteLength(JSON.stringify(explanations));
@@ -107,6 +109,24 @@ export async function readDiagram(
     explanations,
     runSteps: { ...sample, tracesRoles, tracedUntilNs },
   };
+}
+
+/** Looks for the causes that no single step shows. */
+function withInferredCause(
+  explanation: Explanation,
+  { focus, builder }: ViewFeed,
+  { test, operations }: RunData,
+): Explanation {
+  const { anomaly, stall } = focus;
+  if (stall !== undefined) {
+    const step = stallStep(stall, operations, builder.describeStall());
+    return step === null ? explanation : withStallCause(explanation, step);
+  }
+  const service = serviceOf(test.options);
+  // A wrong step, such as the read of a shortened file, says more than the restart does.
+  const repeat = explanation.cause === null ? repeatedIdStep(anomaly, operations, service.dependencies) : null;
+  const step = repeat ?? optionalOutageStep(anomaly, operations, service, builder);
+  return step === null ? explanation : withCause(explanation, step);
 }
 
 /** Feeds the traces to all views. Returns the time at which it stopped, or null at their end. */

@@ -12,6 +12,7 @@ import { isRecord, tryParseJson } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
+import { DependencyCalls } from './dependency-calls.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
 import { findRace, isStatement } from './races.ts';
 import { describeShutdown, type TracedShutdown } from './shutdown-cause.ts';
@@ -67,6 +68,7 @@ class TrafficExplainer implements TraceExplainer {
   readonly #findCause: typeof findLossCause | undefined;
   readonly #files: FileCallExplainer;
   readonly #stalls: StallExplainer | undefined;
+  readonly #dependencyCalls: DependencyCalls;
   readonly #subscriptions = new Subscriptions();
   /** The end of the first process that stopped on the anomaly's node since the anomaly began. */
   #shutdown: TracedShutdown | null = null;
@@ -102,6 +104,7 @@ class TrafficExplainer implements TraceExplainer {
     this.#focus = focus;
     this.#nodes = nodes;
     this.#onStep = onStep;
+    this.#dependencyCalls = new DependencyCalls(focus);
     this.#stalls =
       focus.stall && new StallExplainer(focus, (node, client) => this.#latestRequests.get(`${node} ${client}`));
     // A node that crashes, especially at startup, has often read a corrupt file.
@@ -167,6 +170,10 @@ class TrafficExplainer implements TraceExplainer {
       return '';
     }
     return ', before the trace shows it sending that value to another node or writing a file';
+  }
+
+  describeCall(dependencies: readonly string[]) {
+    return this.#dependencyCalls.describe(this.#clientRequests, dependencies);
   }
 
   describeStall(): StallCause | null {
@@ -262,6 +269,7 @@ class TrafficExplainer implements TraceExplainer {
     getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
     if (!isResponse(text) && !unknownData.test(text)) {
       this.#stalls?.addCall(sent);
+      this.#dependencyCalls.add(sent);
     }
     if (timeNs > this.#focus.untilNs) {
       return;

@@ -1,0 +1,121 @@
+// Blames the outage of an optional dependency for a request that failed or timed out. An unrelated
+// bug may strike during an outage too, so the history must show that such failures come and go with
+// it. Traces then add the handler, its call to the dependency, and the line of that call.
+
+import { formatCount, plural } from '../../base/format.ts';
+import type { ServiceRun } from '../../checker/health/errors.ts';
+import {
+  type FailedRequest,
+  failedRequests,
+  messagePattern,
+  type Request,
+  requestsOf,
+} from '../../checker/health/failed-requests.ts';
+import {
+  type Disruption,
+  disruptionsOf,
+  overlap,
+  type Service,
+  timeUnderLoad,
+  withBackoff,
+} from '../../checker/health/timeline.ts';
+import { type Anomaly, formatList } from '../../checker/verdict.ts';
+import { isEvent } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { ExplanationStep } from '../../system/explanation.ts';
+import type { TraceExplainer } from '../../system/observer.ts';
+
+/** An outage is not blamed if its failures are more likely than this to fall into it by chance. */
+const maxChance = 0.01;
+
+const outageStates = [
+  ['down', 'down'],
+  ['paused', 'paused'],
+  ['cut', 'unreachable'],
+] as const;
+
+/** Returns the step in which a request fails, or null unless such an outage explains that. */
+export function optionalOutageStep(
+  { kind, operations }: Anomaly,
+  history: readonly Operation[],
+  service: Service,
+  traces: Required<Pick<TraceExplainer, 'describeCall'>>,
+): ExplanationStep | null {
+  if (kind !== 'unexplained-timeout' && kind !== 'unexplained-error') {
+    return null;
+  }
+  const requests = requestsOf(history);
+  const failures = failedRequests(requests, undefined, (text) => text);
+  const failure = failures.find(({ completion }) => operations.includes(completion.index));
+  const disruptions = disruptionsOf(history, service);
+  const outages = disruptions.filter(
+    (disruption) => disruption.kind === 'optional-outage' && failure !== undefined && overlap(disruption, failure),
+  );
+  if (failure === undefined || outages.length === 0) {
+    return null;
+  }
+
+  const { node, invocation, endNs } = failure;
+  const isComparable = (request: Request) => request.node === node && request.invocation.f === invocation.f;
+  const alike = failures.filter((other) => isComparable(other) && messagePattern(other) === messagePattern(failure));
+  const share = describeCorrelation(requests.filter(isComparable), alike, outages, { history, disruptions });
+  if (share === null) {
+    return null;
+  }
+
+  const missing = outages.flatMap(({ fault = {}, name }) =>
+    outageStates.flatMap(([effect, state]) =>
+      nodesWith(fault, effect)
+        .filter((dependency) => service.optionalDependencies.includes(dependency))
+        .map((dependency) => ({ dependency, clause: `${dependency} is ${state} in fault ${name}` })),
+    ),
+  );
+  const dependencies = [...new Set(missing.map(({ dependency }) => dependency))];
+  const call = traces.describeCall(dependencies);
+  const [verb, outcome] = failure.kind === 'timeout' ? ['waits for', 'time out'] : ['fails without', 'fail this way'];
+  const text = [
+    `The request \`${invocation.f}\` on ${node} ${verb} the optional dependency \`${(call?.nodes ?? dependencies).join('` or `')}\``,
+    `While ${formatList(missing.map(({ clause }) => clause))}, ${share} ${outcome}, and none does without a fault`,
+    ...(call === null ? [] : [call.text]),
+  ].join('. ');
+  const step = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;
+  return { ...step, timeNs: endNs, nodes: [node], text, source: call?.source };
+}
+
+/**
+ * Says how many of the requests during the outages failed. Returns null unless the failures last
+ * from the first third of those requests to the last, occur only around faults, and are too many
+ * for a coincidence.
+ */
+function describeCorrelation(
+  requests: readonly Request[],
+  failures: readonly FailedRequest[],
+  outages: readonly Disruption[],
+  { history, disruptions }: Pick<ServiceRun, 'history' | 'disruptions'>,
+): string | null {
+  const failed = new Set(failures.map(({ completion }) => completion));
+  const hasFailed = ({ completion }: Request): boolean => failed.has(completion);
+  const during = requests
+    .filter((request) => outages.every((outage) => overlap(outage, request)))
+    .sort((a, b) => a.beginNs - b.beginNs);
+  const third = Math.ceil(during.length / 3);
+  const spansOutage = during.slice(0, third).some(hasFailed) && during.slice(-third).some(hasFailed);
+
+  // Requests may rightly fail while the nodes start, and once the harness stops them at the end.
+  const { beginNs } = timeUnderLoad(history);
+  const stop = history.find((operation) => isEvent(operation, 'final-shutdown') || isEvent(operation, 'final-restart'));
+  const needsFault = failures
+    .filter((failure) => failure.beginNs >= beginNs && failure.endNs < (stop?.time ?? Infinity))
+    .every((failure) => disruptions.some((fault) => fault.excuses(failure) || overlap(withBackoff(fault), failure)));
+
+  // This is Fisher's exact test, against the requests that succeeded at other times.
+  const successCount = (list: readonly Request[]) => list.filter(({ completion }) => completion.type === 'ok').length;
+  const total = during.length + successCount(requests) - successCount(during);
+  const failedDuring = during.filter(hasFailed);
+  const chance = failedDuring.reduce((product, _, drawn) => (product * (during.length - drawn)) / (total - drawn), 1);
+
+  return spansOutage && needsFault && chance <= maxChance
+    ? `${formatCount(failedDuring.length)} of ${plural(during.length, 'such request')}`
+    : null;
+}

@@ -1,0 +1,113 @@
+// Blames a restart for a repeated id, from the history alone. In a run with many faults, some
+// restart lies between almost any two operations, so all of this must hold:
+//
+// - The repeat is the node's first id after the restart. A counter that wraps around fails this.
+// - The node repeats an id of its own. Nodes whose separate counters collide fail this.
+// - No id in the run repeats without a restart in between. A race or a coarse clock fails this.
+
+import { formatElapsed } from '../../base/format.ts';
+import { type Request, requestsOf } from '../../checker/health/failed-requests.ts';
+import { noticedFaults, type Period } from '../../checker/health/timeline.ts';
+import { displayValue, type Identity, identityOf } from '../../checker/invariants/values.ts';
+import { type Anomaly, formatList } from '../../checker/verdict.ts';
+import { eventsOf, isEventStart } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { ExplanationStep } from '../../system/explanation.ts';
+
+/** The old processes of `nodes` ended at some time in this period. */
+interface Restart extends Period {
+  readonly nodes: readonly string[];
+  readonly reason: string;
+}
+
+/** Returns the step in which a node repeats an id, or null unless a restart explains that. */
+export function repeatedIdStep(
+  { kind, details, operations }: Anomaly,
+  history: readonly Operation[],
+  dependencies: readonly string[],
+): ExplanationStep | null {
+  if (kind !== 'duplicated' || details?.['id'] === undefined) {
+    return null;
+  }
+  const successes = requestsOf(history).filter(({ completion }) => completion.type === 'ok');
+  const originals = findOriginals(successes);
+  const repeat = [...originals.keys()].find(({ completion }) => completion.index === operations.at(-1));
+  if (repeat === undefined) {
+    return null;
+  }
+
+  const allRestarts = restartsOf(history);
+  const restartsBetween = (earlier: Request, later: Request): Restart[] =>
+    allRestarts
+      .filter(
+        ({ beginNs, endNs }) => earlier.endNs <= later.beginNs && earlier.beginNs < endNs && beginNs < later.endNs,
+      )
+      .map((restart) => ({
+        ...restart,
+        nodes: restart.nodes.filter((node) => node === later.node || dependencies.includes(node)),
+      }))
+      .filter(({ nodes }) => nodes.length > 0);
+
+  const { node } = repeat;
+  const original = originals.get(repeat)!;
+  const previous =
+    successes.findLast((success) => success.node === node && success.endNs <= repeat.beginNs) ?? original;
+  const restarts = restartsBetween(previous.beginNs > original.beginNs ? previous : original, repeat);
+  const repeatsItself = [...originals].some(
+    ([later, earlier]) => later.node === node && earlier.node === node && earlier.endNs <= repeat.beginNs,
+  );
+  const needsRestart = [...originals].every(([later, earlier]) => restartsBetween(earlier, later).length > 0);
+  if (restarts.length === 0 || !repeatsItself || !needsRestart) {
+    return null;
+  }
+  const text = describeRepeat(original, repeat, restarts);
+  return { timeNs: repeat.endNs, kind: 'event', nodes: [node], text, priority: 1, isCited: true, isViolation: true };
+}
+
+/** Maps each request that repeats an id to the last one that had returned that id. */
+function findOriginals(successes: readonly Request[]): Map<Request, Request> {
+  const latest = new Map<Identity, Request>();
+  const originals = new Map<Request, Request>();
+  for (const success of successes) {
+    const id = identityOf(success.completion.value);
+    const original = latest.get(id);
+    if (original !== undefined) {
+      originals.set(success, original);
+    }
+    latest.set(id, success);
+  }
+  return originals;
+}
+
+function restartsOf(history: readonly Operation[]): Restart[] {
+  const faults = noticedFaults(history).flatMap((fault) => {
+    const { number, nemesis, startTime: beginNs, stopTime = Infinity, endTime = Infinity } = fault;
+    const reason = `fault F${number}, ${nemesis}`;
+    return [
+      { nodes: nodesWith(fault, 'down'), reason, beginNs, endNs: stopTime },
+      { nodes: nodesWith(fault, 'restarted'), reason, beginNs, endNs: endTime },
+    ];
+  });
+  const crashes = eventsOf(history, 'node-crash').map(({ time = 0, value }) => ({
+    nodes: [value.node],
+    reason: 'a crash',
+    beginNs: time,
+    endNs: time,
+  }));
+  const finalRestarts = eventsOf(history, 'final-restart').map(({ index, time = 0, value }) => {
+    const start = history.findLast((operation) => operation.index < index && isEventStart(operation, 'final-restart'));
+    return { nodes: value, reason: "the run's final restart", beginNs: start?.time ?? time, endNs: time };
+  });
+  return [...faults, ...crashes, ...finalRestarts];
+}
+
+function describeRepeat(original: Request, { node, completion }: Request, restarts: readonly Restart[]): string {
+  const restarted = formatList([...new Set(restarts.flatMap(({ nodes }) => nodes))]);
+  const reasons = restarts.map(({ reason, beginNs }) => `${reason} at ${formatElapsed(beginNs)}`).join('; ');
+  return [
+    `The record of used ids does not survive the restart of ${restarted} (${reasons})`,
+    'No id repeats without a restart in between',
+    `${original.node} returned id ${displayValue(completion.value)} at ${formatElapsed(original.endNs)}, and ${node} returns it again as its first id after the restart`,
+  ].join('. ');
+}

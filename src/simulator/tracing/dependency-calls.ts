@@ -1,0 +1,71 @@
+// Finds the call by which the handler of a failed request uses a dependency that is away.
+
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { Transmission } from './traffic-cause.ts';
+
+export class DependencyCalls {
+  readonly #focus: AnomalyFocus;
+  /** Holds the calls that the anomaly's node made during the failed operation. */
+  readonly #calls: Transmission[] = [];
+  /** For each route and receiver, holds the first call of the last earlier request that made one. */
+  readonly #earlierCalls = new Map<string, Transmission>();
+
+  constructor(focus: AnomalyFocus) {
+    this.#focus = focus;
+  }
+
+  add(call: Transmission): void {
+    const { anomaly, fromNs, untilNs } = this.#focus;
+    const { parent, sender, receiver, sentNs } = call;
+    if (parent === undefined || sender !== anomaly.nodes?.[0] || sentNs > untilNs) {
+      return;
+    }
+    const key = `${routeOf(parent)} ${receiver}`;
+    if (sentNs >= fromNs) {
+      this.#calls.push(call);
+    } else if (this.#earlierCalls.get(key)?.parent !== parent) {
+      this.#earlierCalls.set(key, call);
+    }
+  }
+
+  /** `requests` are those that clients sent to any node, in the order of their arrival. */
+  describe(
+    requests: readonly Transmission[],
+    dependencies: readonly string[],
+  ): Pick<ExplanationStep, 'nodes' | 'text' | 'source'> | null {
+    const { anomaly, fromNs, untilNs } = this.#focus;
+    const responseTo = ({ response }: Transmission) => (response && response.sentNs <= untilNs ? response : null);
+    const request = requests
+      .filter(({ receiver, sentNs }) => receiver === anomaly.nodes?.[0] && sentNs >= fromNs)
+      .find((candidate) => responseTo(candidate)?.message.text.startsWith('5') ?? true);
+    if (request === undefined) {
+      return null;
+    }
+
+    const own = this.#calls.filter(({ parent, receiver }) => parent === request && dependencies.includes(receiver));
+    const unanswered = own.findLast(({ response }) => (response?.arrivedNs ?? Infinity) > untilNs);
+    // A driver without a connection queues or rejects a call, so only earlier traffic shows it.
+    const earlier = dependencies.flatMap((name) => this.#earlierCalls.get(`${routeOf(request)} ${name}`) ?? []);
+    const call = own.length === 0 && earlier.length === 1 ? earlier[0] : unanswered;
+    if (call === undefined) {
+      return null;
+    }
+
+    const { receiver, message } = call;
+    const handler = `The handler of ${requestLineOf(request)}`;
+    const text =
+      call === unanswered
+        ? `${handler} has sent \`${message.text}\` to ${receiver}, and still has no response`
+        : `${handler} sent \`${message.text}\` to ${receiver} for an earlier request, but no call goes out for this one`;
+    return { nodes: [receiver], text, source: message.source };
+  }
+}
+
+function requestLineOf({ message }: Transmission): string {
+  return message.text.split(' ', 2).join(' ');
+}
+
+/** Requests that differ only in numbers, such as those of their keys, count as one route. */
+function routeOf(request: Transmission): string {
+  return requestLineOf(request).replaceAll(/\d+/g, '#');
+}
