@@ -136,10 +136,10 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],
   G1a: ['read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'],
   G1b: ['read saw an intermediate write (G1b)', 'reads saw intermediate writes (G1b)'],
-  'unexplained-error': ['request failed, and no fault explains it', 'requests failed, and no fault explains them'],
+  'unexplained-error': ['request failed, and no fault excuses it', 'requests failed, and no fault explains them'],
   'unexplained-timeout': [
-    'request timed out, and no fault explains it',
-    'requests timed out, and no fault explains them',
+    'request timed out, and no fault excuses it',
+    'requests timed out, and no fault excuses them',
   ],
   'dropped-request': ['request was dropped in a graceful shutdown', 'requests were dropped in graceful shutdowns'],
   'shutdown-timeout': ['graceful shutdown did not end in time', 'graceful shutdowns did not end in time'],

@@ -31,7 +31,7 @@ export interface SystemDefinition<Options extends string = string> {
   /**
    * The nodes of a `replicated` system keep copies of its data, and may fail or drop requests
    * without a fault, as in an election. A `service` must respond to every request, and an error
-   * that no fault explains is an anomaly. Defaults to `replicated` if there is a `status` or
+   * that no fault excuses is an anomaly. Defaults to `replicated` if there is a `status` or
    * `raftLibrary`, and otherwise to `service`.
    */
   readonly kind?: 'replicated' | 'service';
@@ -175,7 +175,7 @@ export interface SystemDefinition<Options extends string = string> {
   /**
    * Patterns for the errors that the system may return without a fault, such as
    * `/status 503.*could not serialize/`. They are matched against messages as summaries show them.
-   * In a service, any other 5xx, lost connection or timeout that no fault explains is an anomaly.
+   * In a service, any other 5xx, lost connection or timeout that no fault excuses is an anomaly.
    */
   readonly expectedErrors?: readonly RegExp[];
   /**

@@ -83,7 +83,7 @@ function verdictOf(
 ) {
   if (anomalies.total > 0) {
     const remedy = anomalies.count('unexplained-error') > 0 ? 'set expectedErrors' : 'raise --op-timeout';
-    const reason = `no fault explains ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
+    const reason = `no fault excuses ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
     return { valid: false, reason };
   }
   if (errors + notChecked === 0) {

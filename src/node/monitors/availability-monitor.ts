@@ -3,7 +3,7 @@
 // 1. `onFaultsChanged` tracks which nodes and links are healthy.
 // 2. `#onStep` follows the leader, and `#updateServing` derives which members must be able to
 //    serve.
-// 3. The `#check` methods report elections, errors and delays that no fault explains.
+// 3. The `#check` methods report elections, errors and delays that no fault excuses.
 //
 // A *call* is a request to a node's client API. An *admin call* is a leadership transfer or a
 // membership change. A time of -Infinity means "never so far", and Infinity means "not yet".
