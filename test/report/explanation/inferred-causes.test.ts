@@ -32,7 +32,7 @@ function causeOf(kind: string, expression: string, options: ChaosOptions) {
   return withService(files, async (_, folder) => {
     const paths = { system: join(folder, 'system.ts'), runsDir: join(folder, 'runs') };
     const result = await runChaos({ backend: 'sim', seed: 1, rate: 10, timeLimit: '10s', ...paths, ...options });
-    expect(result.anomalies[0]?.kind).toBe(kind);
+    expect(result.anomalies.map((anomaly) => anomaly.kind)).toContain(kind);
     const error = await Promise.resolve().then(result.assertValid).catch(String);
     // A cause in parentheses belongs to a later finding.
     return /^Cause: ([^(].*)/m.exec(String(error))?.[1];
