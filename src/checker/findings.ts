@@ -136,7 +136,7 @@ const titles: Readonly<Record<string, readonly [one: string, several: string]>> 
   'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],
   G1a: ['read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'],
   G1b: ['read saw an intermediate write (G1b)', 'reads saw intermediate writes (G1b)'],
-  'unexplained-error': ['request failed, and no fault excuses it', 'requests failed, and no fault explains them'],
+  'unexplained-error': ['request failed, and no fault excuses it', 'requests failed, and no fault excuses them'],
   'unexplained-timeout': [
     'request timed out, and no fault excuses it',
     'requests timed out, and no fault excuses them',
