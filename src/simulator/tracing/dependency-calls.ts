@@ -7,7 +7,7 @@ export class DependencyCalls {
   readonly #focus: AnomalyFocus;
   /** Holds the calls that the anomaly's node made during the failed operation. */
   readonly #calls: Transmission[] = [];
-  /** For each route and receiver, holds the first call of the last earlier request that made one. */
+  /** For each route and receiver, holds the first call of the latest earlier request. */
   readonly #earlierCalls = new Map<string, Transmission>();
 
   constructor(focus: AnomalyFocus) {
