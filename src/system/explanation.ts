@@ -80,8 +80,8 @@ export interface ExplanationStep {
   /** The fault's index in the page's fault list. */
   readonly fault?: number;
   /**
-   * A key for grouping repetitive steps, such as successive election attempts. If the explanation
-   * is too long, it keeps only the first and last in a series of steps with the same key.
+   * A key for grouping repetitive steps, such as successive election attempts. The diagram shows
+   * only the first and last in a series of steps with the same key.
    */
   readonly groupKey?: string;
   /**

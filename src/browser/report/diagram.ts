@@ -2,10 +2,11 @@
 // lets the user move the time cursor through them. diagram-drawing.ts draws them.
 //
 // A view is a list of steps: the explanation of one anomaly, or the whole run with or without its
-// routine steps. Only one page of the view is drawn at a time.
+// routine and repeated steps. Only one page of the view is drawn at a time.
 
 import { formatSeconds } from '../../base/format.ts';
 import { type DiagramData, isRoutine, type ShownExplanation } from '../../report/explanation/diagram-data.ts';
+import { collapseRepeats } from '../../report/explanation/repeats.ts';
 import { type Html, html } from '../../report/html.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { byId, unpack } from '../dom.ts';
@@ -48,7 +49,8 @@ class Diagram {
     this.#data = data;
     this.#allSteps = steps;
     // The start of the cluster, at negative times, is routine too.
-    this.#importantSteps = steps.filter((step) => !isRoutine(step) && step.timeNs >= 0);
+    const important = steps.filter((step) => !isRoutine(step) && step.timeNs >= 0);
+    this.#importantSteps = collapseRepeats(important, null);
 
     this.#box.addEventListener('click', (event) => this.#onClick(event));
     this.#box.addEventListener('keydown', (event) => this.#onKey(event));

@@ -213,7 +213,8 @@ function describeAppend(
   }
   const first = last - entries + 1;
   const isCited = cited.primary.some((entry) => entry.index >= first && entry.index <= last);
-  return { text: `${from} sends ${to} ${formatEntryRange(first, last)}`, priority: isCited ? 2 : 5 };
+  const text = `${from} sends ${to} ${formatEntryRange(first, last)}`;
+  return { text, priority: isCited ? 2 : 5, groupKey: `append ${from} ${to} ${isCited}` };
 }
 
 /**
@@ -228,7 +229,7 @@ function describeRejection(
   const rejection = {
     text: `${from} rejects entries from ${to}`,
     priority: 3,
-    groupKey: `refusal ${from} ${to}`,
+    groupKey: `rejection ${from} ${to}`,
   } as const;
   if (prevIndex === null) {
     return rejection;

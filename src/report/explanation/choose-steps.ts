@@ -4,6 +4,7 @@
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
 import type { MissingSync } from './missing-sync.ts';
+import { collapseRepeats } from './repeats.ts';
 
 export const maxSteps = 60;
 
@@ -87,10 +88,11 @@ function selectSteps(
 
   const relevant = withoutPrevotes(inRange);
   const important = relevant.filter(({ priority }) => priority <= maxImportantPriority);
-  const candidates = relevant.length <= maxSteps ? relevant : collapseRepeats(important);
+  const eligible = relevant.length <= maxSteps ? relevant : important;
 
   // The cause is always kept.
-  const cause = knownCause ?? findCause(candidates, focus) ?? null;
+  const cause = knownCause ?? findCause(eligible, focus) ?? null;
+  const candidates = collapseRepeats(eligible, cause);
   const rank = (step: ExplanationStep): number => (step === cause ? 0 : step.priority);
   const bestFirst = candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs);
   const chosen = new Set(bestFirst.slice(0, maxSteps));
@@ -175,29 +177,4 @@ function withoutPrevotes(allSteps: readonly ExplanationStep[]): readonly Explana
   const isFollowed = (preVoteNs: number): boolean =>
     electionStartsNs.some((timeNs) => Math.abs(timeNs - preVoteNs) < preVoteWindowNs);
   return allSteps.filter(({ election, timeNs }) => election !== 'pre-vote' || !isFollowed(timeNs));
-}
-
-/** Keeps only the first and last step in each series of similar steps. */
-function collapseRepeats(steps: readonly ExplanationStep[]): ExplanationStep[] {
-  const keptSteps: ExplanationStep[] = [];
-  const openSeries = new Map<string, { index: number; count: number }>();
-  for (const step of steps) {
-    const { groupKey } = step;
-    if (groupKey === undefined) {
-      openSeries.clear();
-      keptSteps.push(step);
-      continue;
-    }
-
-    // The first two steps of a series are kept. Each further one replaces the second.
-    const before = openSeries.get(groupKey);
-    if (before === undefined || before.count === 1) {
-      keptSteps.push(step);
-      openSeries.set(groupKey, { index: keptSteps.length - 1, count: (before?.count ?? 0) + 1 });
-      continue;
-    }
-    before.count++;
-    keptSteps[before.index] = { ...step, text: `${step.text} (the last of ${before.count} times)` };
-  }
-  return keptSteps.toSorted((a, b) => a.timeNs - b.timeNs);
 }

@@ -21,7 +21,7 @@ export function diagramSection({ test, results, explanations, runSteps }: Report
   const options = shown.map(({ item, kind }) => html`<option value="${item}">What led to ${item} (${kind})</option>`);
   return html`<section id="diagram" aria-labelledby="diagram-title"><h2 id="diagram-title">Diagram</h2>
 <div class="diagram-controls"><select id="diagram-view" aria-label="Steps shown">${options}<option value="">Steps around the cursor</option></select>
-<label id="diagram-detail"><input type="checkbox" id="diagram-routine"> routine messages and requests</label></div>
+<label id="diagram-detail"><input type="checkbox" id="diagram-routine"> also show repeats, routine messages and requests</label></div>
 <div id="diagram-summary"></div>
 <div id="diagram-steps" role="group" aria-label="Sequence diagram" tabindex="0"></div>
 <p id="diagram-note" class="note"></p><noscript><p class="note">The diagram needs JavaScript.</p></noscript>

@@ -120,6 +120,6 @@ class NearestSteps {
  * as many.
  */
 export function packSteps(steps: readonly ExplanationStep[]): string {
-  const shown = steps.map(({ groupKey, isCited, ...step }) => step);
+  const shown = steps.map(({ isCited, ...step }) => step);
   return gzipSync(JSON.stringify(shown), { level: 4 }).toString('base64');
 }

@@ -569,8 +569,26 @@ describe('the steps that are shown', () => {
   it('collapse repetitions', () => {
     const again = Array.from({ length: 99 }, (_, at) => step(at + 800, { groupKey: 'election of n1' }));
     const { steps, omitted } = chooseSteps(again, focus);
-    expect(steps.map(({ text }) => text)).toEqual(['at 800', expect.stringMatching(/^at 898 .* 99 times/)]);
+    expect(steps.map(({ text }) => text)).toEqual(['at 800', expect.stringMatching(/^at 898 .* 99 similar/)]);
     expect(omitted).toEqual({ messages: 0, others: 97 });
+  });
+
+  it('collapse a repeating pair on both sides of the cause, which looks like its neighbours', () => {
+    const pairs = Array.from({ length: 40 }, (_, at) =>
+      step(at + 800, { text: at % 2 === 0 ? 'request' : 'rejection', priority: 3, isViolation: at === 21 }),
+    );
+    const { steps, cause } = chooseSteps(pairs, focus);
+    expect(steps.map((shown) => (shown === cause ? 'the cause' : shown.text))).toEqual([
+      'request',
+      'rejection',
+      'rejection (the last of 10 similar steps)',
+      'request (the last of 11 similar steps)',
+      'the cause',
+      'request',
+      'rejection',
+      'request (the last of 9 similar steps)',
+      'rejection (the last of 9 similar steps)',
+    ]);
   });
 });
 
