@@ -104,13 +104,13 @@ async function saveExplorer() {
 }
 
 try {
-  await updatePage('README.md', [(page) => save(page, 'report.png', '#verdict', '#timeline')]);
+  await updatePage('README.md', [(page) => save(page, 'report.png', '#verdict', '#nodes')]);
   await updatePage('docs/tutorials/find-the-cause.md', [
     async (page) => {
       await page.locator('#A1 summary', { hasText: 'Proof' }).click();
       await save(page, 'tutorial/finding.webp', '#findings');
       await page.addStyleTag({ content: '#verdict, #findings, #diagram { display: none }' });
-      await save(page, 'tutorial/timeline.webp', '#nodes', '#operations');
+      await save(page, 'tutorial/timeline.webp', '#timeline', '#operations');
     },
     (page) => save(page, 'tutorial/diagram.webp', '#diagram-steps'),
   ]);

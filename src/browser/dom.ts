@@ -3,8 +3,8 @@
  * the page and the script are out of sync.
  */
 export function byId(id: string): HTMLElement;
-export function byId<Type extends HTMLElement>(id: string, type: abstract new () => Type): Type;
-export function byId(id: string, type: abstract new () => HTMLElement = HTMLElement): HTMLElement {
+export function byId<Type extends Element>(id: string, type: abstract new () => Type): Type;
+export function byId(id: string, type: abstract new () => Element = HTMLElement): Element {
   const element = document.getElementById(id);
   if (element instanceof type) {
     return element;

@@ -32,9 +32,10 @@ export function renderHistoryReport(history: ImportedHistory): string {
   const checks = checksSection(results, noteList('Warnings about the file', warnings));
 
   const rows = operationsPanel(input, name);
+  const details = html`<div id="panels">${rows}</div>`;
+  const faultsAndCharts = [faultsSection(input, timeline), chartsSection(results, pairs, timeline)];
   const timed = html`${overview(timeline, results.outages)}
-<div id="panels">${rows}${chartsSection(results, pairs, timeline)}</div>
-${faultsSection(input, timeline)}`;
+${results.valid === true ? [faultsAndCharts, details] : [details, faultsAndCharts]}`;
   const notice =
     shrunkFrom !== undefined &&
     shrunkNotice('the original history', shrunkFrom.path, plural(shrunkFrom.operations, 'operation'));

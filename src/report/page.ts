@@ -42,18 +42,20 @@ export function renderReport(input: ReportInput): string {
   const { workload, system, seed } = test.options;
   const status = input.live === 'running' ? 'running' : verdictLabel(results.valid);
   const operations = operationsPanel(input, `${runFiles.history} in the run’s folder`);
+  const details = html`<div id="panels">${diagramSection(input)}${operations}${logsPanel(input)}</div>`;
+  const faults = faultsSection(input, timeline, systemMap(input, timeline), episodes);
+  const charts = chartsSection(results, pairs, timeline);
 
-  // The first screen has the verdict, its cause, and the picture of the nodes.
+  // The first screen has the verdict, its cause, and the picture of the nodes. Single steps and
+  // operations come next only if there is a failure to investigate.
   return renderDocument({
     title: `${status} · ${workload.name} on ${system.name} · seed ${seed}`,
     body: html`${headerSection(input)}
 ${shrunkRunNotice(input)}
 ${findings ?? summarySection(input, digest)}
-${nodesSection(input, timeline, episodes)}
 ${overview(timeline, results.outages)}
-<div id="panels">${diagramSection(input)}${operations}${logsPanel(input)}
-${chartsSection(results, pairs, timeline)}</div>
-${faultsSection(input, timeline, systemMap(input, timeline), episodes)}
+${nodesSection(input, timeline, episodes)}
+${results.valid === true ? [faults, charts, details] : [details, faults, charts]}
 ${checks}
 ${statisticsSection(input, pairs)}
 ${settingsSection(input)}

@@ -168,6 +168,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     });
 
     it('moves to a fault in the charts and lanes, survives a reload, and goes back', async () => {
+      await page.click('#faults > details > summary');
       await page.click('#F2 a');
       await expect.poll(selection).toMatchObject({ item: 'F2' });
       const { at, from, to } = selection();
@@ -178,6 +179,16 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       expect(await page.locator('#F2').getAttribute('class')).toBe('selected');
       await page.goBack();
       await expect.poll(shownRange).toEqual([0, 30]);
+    });
+
+    it('draws a fault at the same place in the timeline and in its node’s lane, at any zoom', async () => {
+      for (const button of ['text=Whole run', '[data-zoom="0.5"]']) {
+        await page.click(button);
+        const above = await boxOf(page, 'rect.fault.c1');
+        const below = await boxOf(page, 'rect.hit.c1');
+        expect(Math.abs(above.x - below.x)).toBeLessThan(1.5);
+        expect(Math.abs(above.width - below.width)).toBeLessThan(1.5);
+      }
     });
 
     it('zooms to an anomaly from the menu, and out again', async () => {
@@ -198,22 +209,26 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       await expect.poll(selection).toMatchObject({ item: 'A1' });
       await page.locator('[data-link$="F2"]').click();
       await expect.poll(selection).toMatchObject({ item: 'F2' });
-      await page.click('#overview .axis');
+      await page.click('text=Whole run');
+      await page.click('#axis');
       await expect.poll(() => Number(selection()['at'])).toBeCloseTo(15, 0);
       expect(selection()).not.toHaveProperty('item');
     });
 
-    it.each(['#overview .axis', '#latency', '#lanes .axis'])('selects a range dragged across %s', async (selector) => {
-      await page.locator(selector).evaluate((element) => element.scrollIntoView({ block: 'center' }));
-      const { x, y, width: size, height } = await boxOf(page, selector);
-      await page.mouse.move(x + 0.7 * size, y + height / 2);
-      await page.mouse.down();
-      await page.mouse.move(x + 0.4 * size, y + height / 2, { steps: 3 });
-      await page.mouse.up();
-      const [from, to] = await shownRange();
-      expect(to - from).toBeGreaterThan(8);
-      expect(to - from).toBeLessThan(12);
-    });
+    it.each(['#axis', '#latency', '#lanes .lane:first-child .plot'])(
+      'selects a range dragged across %s',
+      async (selector) => {
+        await page.locator(selector).evaluate((element) => element.scrollIntoView({ block: 'center' }));
+        const { x, y, width: size, height } = await boxOf(page, selector);
+        await page.mouse.move(x + 0.7 * size, y + height / 2);
+        await page.mouse.down();
+        await page.mouse.move(x + 0.4 * size, y + height / 2, { steps: 3 });
+        await page.mouse.up();
+        const [from, to] = await shownRange();
+        expect(to - from).toBeGreaterThan(8);
+        expect(to - from).toBeLessThan(12);
+      },
+    );
 
     it('starts at the cause, is moved with the keyboard, and takes the range along', async () => {
       expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('8.8');
@@ -252,8 +267,16 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     const reach = () => page.locator('#network svg').getAttribute('aria-label');
     expect(await reach()).toMatch(/^n1 reaches n3.*; n2 reaches n1, n3/);
     expect(await page.locator('#network .one-way').count()).toBe(1);
-    await page.click('#lanes .axis');
+    await page.click('#lanes .lane:first-child .plot');
     await expect.poll(reach).toMatch(/^n1 reaches n2, n3/);
+  });
+
+  it.each([
+    ['valid', 'Faults Charts Diagram Operations Logs'],
+    ['invalid', 'Diagram Operations Logs Faults Charts'],
+  ] as const)('orders the sections of a run that is %s: %s', async (name, order) => {
+    const { page } = await open(name, 1280);
+    expect((await page.locator('#sections a').allTextContents()).join(' ')).toContain(order);
   });
 
   it('shows and hides a series from the keyboard', async () => {

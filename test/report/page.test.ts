@@ -87,7 +87,7 @@ describe('the report of an invalid run', () => {
   });
 
   it('lists every fault with its evidence, or says that it had no effect', () => {
-    const faults = page.slice(page.indexOf('<section id="faults"'), page.indexOf('<section id="checks"'));
+    const faults = page.slice(page.indexOf('<section id="faults"'), page.indexOf('<section id="charts"'));
     for (const fault of run.results.faults) {
       expect(faults).toContain(fault.description);
       for (const sentence of fault.evidence) {
@@ -122,7 +122,7 @@ describe('the report of other runs', () => {
   it('of a valid run starts with its checks, what was not tested, and the lanes', () => {
     const page = renderReport(reportInput(validRun()));
     expect(page).toContain('✓ valid');
-    const start = page.slice(page.indexOf('<header'), page.indexOf('id="timeline"'));
+    const start = page.slice(page.indexOf('<header'), page.indexOf('id="faults"'));
     expect(start).toMatch(/✓<\/span> total-order.*✓<\/span> health.*not tested.*id="lanes"/s);
     expect(page).toMatch(/Not tested.*disk.*faults/);
   });
@@ -141,7 +141,7 @@ describe('the report of other runs', () => {
     const input = { ...run, operations: run.operations.slice(0, 46), results: { ...run.results, faults } };
     const page = body(renderReport(reportInput(input, { traces: new Map() })));
     expect(page.match(/<canvas/g)).toHaveLength(1);
-    expect(page.slice(page.indexOf('id="charts"'))).not.toMatch(/No leader|quorum left|its role/);
+    expect(page.slice(page.indexOf('id="faults"'))).not.toMatch(/No leader|majority unaffected|its role/);
   });
 
   it('of an empty run says what is missing', () => {

@@ -43,10 +43,10 @@ function draw(data: NetworkData, at: number): void {
 
   const episodes = data.episodes.filter(isCurrent).slice(-maxCaptions);
   const captions = episodes.map(({ title, outcome }) => html`<p><b>${title}</b><br>${outcome}</p>`);
-  const state = faults.length === 0 && ', no active fault';
+  const state = faults.length === 0 && ' (no fault is active)';
   byId('network').innerHTML = html`<svg viewBox="-90 -76 180 152" role="img" aria-label="${sentences.join('; ')}">
 <marker id="reaches" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="5" markerHeight="5" orient="auto"><path d="M0 0L8 4L0 8z"/></marker>
-${links}${nodes}</svg><div><p class="note">links at ${formatSeconds(at, 2)}${state}</p>${captions}</div>`.text;
+${links}${nodes}</svg><div><p class="note">Who can reach whom at ${formatSeconds(at, 2)}${state}</p>${captions}</div>`.text;
 }
 
 function placeOf({ nodes }: NetworkData, node: string): { readonly x: number; readonly y: number } {

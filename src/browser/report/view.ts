@@ -1,6 +1,5 @@
-// The time cursor and the zoom. The overview at the top always shows the whole run, while the
-// charts and the nodes' lanes show the selected range. Times are in seconds since the start of the
-// run.
+// The time cursor and the zoom. The timeline, the nodes' lanes and the charts all show the selected
+// range, at the same scale. Times are in seconds since the start of the run.
 
 import { formatSeconds } from '../../base/format.ts';
 import { html } from '../../report/html.ts';
@@ -18,9 +17,7 @@ const wholeRun: Range = [0, data.end];
 /** The narrowest range, in seconds. */
 const minWidth = Math.max(0.001, data.end / 10_000);
 const menu = byId('view', HTMLSelectElement);
-const overview = byId('overview');
-/** The lanes of the nodes' roles. Null if the nodes have none. */
-const lanes = document.getElementById('lanes');
+const axis = byId('axis', SVGSVGElement);
 
 /**
  * Enables the controls of the time cursor, and makes the timeline, the charts and the lanes follow
@@ -30,10 +27,9 @@ export function enableTimeline(): void {
   menu.addEventListener('change', () => selectLink(menu.value));
   onClick('data-step', (direction) => stepToAnomaly(Number(direction)));
   onClick('data-zoom', (factor) => zoom(Number(factor)));
-  overview.addEventListener('keydown', moveByKey);
-  enableLanes(overview, () => wholeRun);
-  if (lanes !== null) {
-    enableLanes(lanes, visibleRange);
+  byId('overview').addEventListener('keydown', moveByKey);
+  for (const element of document.querySelectorAll<HTMLElement>('.lanes')) {
+    enableLanes(element);
   }
   addEventListener('resize', () => show(currentSelection()));
   onSelect(show);
@@ -100,10 +96,10 @@ function moveByKey(event: KeyboardEvent): void {
 /** A click this close to an anomaly's tick, in pixels, selects it. */
 const snapPx = 12;
 
-function enableLanes(element: HTMLElement, range: () => Range): void {
+function enableLanes(element: HTMLElement): void {
   const timeAt = (clientX: number): number => {
-    const { left, width } = (element.querySelector('.axis') ?? element).getBoundingClientRect();
-    const [from, to] = range();
+    const { left, width } = axis.getBoundingClientRect();
+    const [from, to] = visibleRange();
     return from + Math.min(1, Math.max(0, (clientX - left) / width)) * (to - from);
   };
 
@@ -123,21 +119,17 @@ function enableLanes(element: HTMLElement, range: () => Range): void {
   enablePointer({ element, timeAt, click });
 }
 
-function show({ at, range, item }: Selection): void {
+function show({ at, item }: Selection): void {
   const [from, to] = visibleRange();
-  const percent = (seconds: number): string => `${(100 * seconds) / data.end}%`;
   zoomCharts([from, to]);
 
   // The lanes are zoomed by scaling and shifting their inner SVG elements.
   setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
   // Without a selected time, the cursor is moved out of sight.
-  const cursorX = percent(at ?? -data.end);
+  const cursorX = `${(100 * (at ?? -data.end)) / data.end}%`;
   setAll('line.cursor', { x1: cursorX, x2: cursorX });
-  setAll('rect.range', { x: percent(from), width: percent(range === null ? 0 : to - from) });
-  drawLabels(overview, wholeRun);
-  if (lanes !== null) {
-    drawLabels(lanes, [from, to]);
-  }
+  drawLabels([from, to]);
+  drawAxis([from, to]);
 
   const description = describeCursor(at, item);
   setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
@@ -183,21 +175,16 @@ function setAll(selector: string, attributes: Readonly<Record<string, string>>):
 /** The estimated width of a character in a bar's label. */
 const charWidthPx = 6.4;
 const labelPaddingPx = 8;
-const tickSpacingPx = 60;
+const tickSpacingPx = 50;
 
 /**
  * Keeps the label of each timeline bar within the part of the bar that is visible at the current
- * zoom. Labels that do not fit are shortened or hidden. Also draws the time axis.
+ * zoom. Labels that do not fit are shortened or hidden.
  */
-function drawLabels(container: HTMLElement, [from, to]: Range): void {
-  const axis = container.querySelector('svg.axis');
-  if (axis === null) {
-    return;
-  }
-
+function drawLabels([from, to]: Range): void {
   // `at` and `share` are the start and the width of a label's bar, as percentages of the run.
   const runWidthPx = (axis.clientWidth * data.end) / (to - from);
-  for (const label of container.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
+  for (const label of document.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
     const { at, share, long = '', short = '' } = label.dataset;
     const begin = Math.max(Number(at) / 100, from / data.end);
     const end = Math.min((Number(at) + Number(share)) / 100, to / data.end);
@@ -209,15 +196,13 @@ function drawLabels(container: HTMLElement, [from, to]: Range): void {
       label.textContent = text;
     }
   }
-
-  drawAxis(axis, [from, to]);
 }
 
-function drawAxis(axis: Element, [from, to]: Range): void {
+function drawAxis([from, to]: Range): void {
   const ticks = linearTicks(from, to, axis.clientWidth / tickSpacingPx);
   const x = (tick: number): number => (100 * (tick - from)) / (to - from);
   const labels = ticks.map(
-    (tick) => html`<text x="${x(tick)}%" y="14" class="axis-label" text-anchor="middle">${tick}</text>`,
+    (tick) => html`<text x="${x(tick)}%" y="12" class="axis-label" text-anchor="middle">${tick}</text>`,
   );
   axis.innerHTML = html`${labels}`.text;
 }

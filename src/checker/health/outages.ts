@@ -262,7 +262,7 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
     if (longestPauseNs === undefined) {
       return 'No outage was seen.';
     }
-    return `No outage: results paused for at most ${formatDuration(longestPauseNs)}.`;
+    return `The longest gap between two served requests was ${formatDuration(longestPauseNs)}.`;
   }
 
   const sentences = ofFault.map((outage) => {

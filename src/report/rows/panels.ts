@@ -58,7 +58,7 @@ export function operationsPanel(history: AnalyzedHistory, file: string): Html {
 
   const columns = ['number', 'time', 'duration', 'client', 'node', 'f', 'key', 'text', 'outcome', 'anomaly', 'faults'];
   const filters = ['node', 'client', 'key', 'f', 'outcome', 'anomaly'];
-  const headings = { text: 'request and result', number: 'operation' };
+  const headings = { text: 'argument → result', number: 'request, response', f: 'type' };
   return panel({ id: 'operations', title: 'Operations', columns, headings, filters, file, notes: [] }, source);
 }
 
@@ -209,7 +209,7 @@ function list({ id, title, columns, headings, filters, file }: PanelLayout, sour
   const headerCells = columns.map((column) => html`<th data-column="${column}">${headings[column] ?? column}</th>`);
 
   return html`<noscript><p class="note">This list needs JavaScript. Its data is in ${file}.</p></noscript>
-<form aria-label="Filter ${id}">${searchBox}${filters.map(filterControl)}</form>
+<form aria-label="Filter ${id}">${searchBox}${filters.map((name) => filterControl(name, headings[name] ?? name))}</form>
 <p class="note count"><output></output> <button type="button" hidden>Show all</button></p>
 <div class="list" role="group" aria-label="${title}; the arrow keys move the time cursor" tabindex="0"><table>
 <thead><tr>${headerCells}</tr></thead><tbody></tbody></table></div>
@@ -228,10 +228,10 @@ The other ${omitted} are not searched here. The list marks each gap; all are in 
  * Clients and keys are typed, because there can be thousands. The script fills in the choices of
  * the other filters.
  */
-function filterControl(name: string): Content {
+function filterControl(name: string, label: string): Content {
   const isTyped = name === 'client' || name === 'key';
   const control = isTyped
     ? html`<input name="${name}" placeholder="any">`
     : html`<select name="${name}"><option value="">any</option></select>`;
-  return html`<label data-column="${name}">${name} ${control}</label>`;
+  return html`<label data-column="${name}">${label} ${control}</label>`;
 }

@@ -25,6 +25,8 @@ import { citedOperations, indexPairs, type PairLookup } from './cited-operations
 import { cycleDiagram } from './cycle-diagram.ts';
 import { faultsAt } from './finding-faults.ts';
 
+const proofSummary = 'Proof from the recorded history';
+
 /** The data needed to describe an anomaly, apart from the anomaly itself. */
 interface AnomalyContext {
   readonly results: Results;
@@ -95,8 +97,8 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
   const list = (...lines: Content[]): Content => lines.some(Boolean) && html`<dl class="lines">${lines}</dl>`;
 
   const parts = context.isBrief
-    ? [list(causeLine ?? sentence, faults), folded('Proof', [list(causeLine && sentence, leaders), evidence])]
-    : [list(causeLine, sentence, faults, leaders), cause === null ? evidence : folded('Proof', evidence)];
+    ? [list(causeLine ?? sentence, faults), folded(proofSummary, [list(causeLine && sentence, leaders), evidence])]
+    : [list(causeLine, sentence, faults, leaders), cause === null ? evidence : folded(proofSummary, evidence)];
   return html`<div id="${id}"${moment}>${parts}</div>`;
 }
 
@@ -176,12 +178,13 @@ function moreExamples(finding: Finding, indices: readonly number[], context: Ano
   if (entries.length === 0) {
     return null;
   }
-  const relatedNote = related !== null ? `, and related anomalies: ${related}` : null;
+  const relatedNote =
+    related !== null ? html`<p>Other anomalies that probably have the same cause: ${related}.</p>` : null;
   const restNote =
     rest > 0
       ? html`<p class="note">And ${plural(rest, 'further anomaly', 'further anomalies')}: see results.json.</p>`
       : null;
-  return html`<details class="cited"><summary>More examples${relatedNote}</summary>${entries}
+  return html`<details class="cited"><summary>More examples</summary>${relatedNote}${entries}
 ${restNote}</details>`;
 }
 

@@ -9,7 +9,8 @@ import { type FaultSpan, faultLink, momentLink, type Timeline } from '../timelin
 
 /**
  * Renders a table of the faults, with what clients noticed of each and the evidence that it took
- * effect. `map` shows the system's connections. A run's `episodes` come first, as in the terminal.
+ * effect. `map` shows the system's connections. A run lists its `episodes`, as in the terminal,
+ * and folds the table away.
  */
 export function faultsSection(
   { results }: AnalyzedHistory,
@@ -24,15 +25,21 @@ export function faultsSection(
   // A majority only matters to a system that elects a leader.
   const hasLeader = results.faults.some(({ leader }) => typeof leader === 'string');
   const rows = timeline.bands.map((band, index) => {
-    const quorum = hasLeader && html`<td data-label="quorum left">${describeQuorum(results.faults, index)}</td>`;
+    const quorum =
+      hasLeader && html`<td data-label="majority unaffected:">${describeQuorum(results.faults, index)}</td>`;
     return faultRow(band, timeline.endNs, html`<td class="wide">${describeImpact(results, index)}</td>${quorum}`);
   });
 
   const table = html`<div class="scroll" role="group" aria-label="Table of faults" tabindex="0"><table class="stack">
-<thead><tr><th>fault</th><th>time</th><th>outage and recovery</th>${hasLeader && html`<th>quorum left</th>`}<th>effect</th></tr></thead>
+<thead><tr><th>fault</th><th>time</th><th>what clients saw</th>${hasLeader && html`<th>majority unaffected</th>`}<th>effect, with evidence</th></tr></thead>
 <tbody>${rows}</tbody></table></div>`;
+  const notation = html`<p class="note">In a partition, <code>a | b</code> means that a and b cannot reach each other, and <code>a ↛ b</code> that only the messages from a to b are lost.
+A node that bridges them reaches both sides, but forwards nothing.</p>`;
+  const hasCuts = results.faults.some(({ effects }) => effects?.some(({ kind }) => kind === 'cut'));
+  const details = rows.length > 0 && [hasCuts && notation, table];
+  const folded = html`<details><summary>Each fault in detail: what clients saw, and evidence that it took effect</summary>${details}</details>`;
   return html`<section id="faults" aria-labelledby="faults-title"><h2 id="faults-title">Faults</h2>
-${episodes.length > 0 && episodeTable(episodes, timeline)}${map}${rows.length > 0 && table}</section>`;
+${episodes.length > 0 ? [episodeTable(episodes, timeline), folded] : details}${map}</section>`;
 }
 
 function episodeTable(episodes: readonly Episode[], { bands }: Timeline): Html {
@@ -42,7 +49,7 @@ function episodeTable(episodes: readonly Episode[], { bands }: Timeline): Html {
 <span class="note">${ids.join(' ')}</span></td><td class="wide">${outcome}</td></tr>`;
   });
   return html`<div class="scroll" id="episodes" role="group" aria-label="What the cluster did" tabindex="0"><table class="stack">
-<thead><tr><th class="num">time</th><th>fault or hard case</th><th>what the cluster did</th></tr></thead><tbody>${rows}</tbody></table></div>`;
+<thead><tr><th class="num">time</th><th>what the test did</th><th>what the cluster did</th></tr></thead><tbody>${rows}</tbody></table></div>`;
 }
 
 /** Names a fault, with a link that selects it. */

@@ -21,7 +21,7 @@ export function faultsAt(atNs: number, provenNs: number, finding: Finding, { ban
   const others = finding.faults.flatMap((index) => bands[index] ?? []).filter((band) => !named.includes(band));
 
   const none = bands.some(isActive) ? 'None with a proven effect' : 'None';
-  const seen = named.length + others.length > 0 ? 'Also seen' : 'Seen';
+  const seen = named.length + others.length > 0 ? 'It also occurred' : 'It occurred';
   const line = (band: FaultSpan): Html =>
     html`<div>${faultName(band, endNs)} <span class="note nowrap">${describeTiming(band, atNs)}</span></div>`;
   const isFinalCut = finding.nearby?.when === 'final-power-cut';
@@ -54,5 +54,5 @@ function otherFaults(bands: readonly FaultSpan[], endNs: number): Html {
     .slice(0, maxLinkedFaults)
     .map((band) => html` <a href="${faultLink(band, endNs)}">${band.id}</a>`);
   const rest = bands.length > links.length && ` and ${bands.length - links.length} more`;
-  return html`<div class="note">Also seen during or just after${links}${rest}</div>`;
+  return html`<div class="note">This anomaly also occurred during or just after${links}${rest}</div>`;
 }

@@ -22,7 +22,7 @@ export function nodesSection(input: ReportInput, timeline: Timeline, episodes: r
   const overlaps = findTwoLeaders(input, timeline).map(
     ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
   );
-  const summary = `An old leader overlapped with a new one, ${plural(overlaps.length, 'time')}`;
+  const summary = `In ${plural(overlaps.length, 'period')}, two nodes both thought that they were leader (no error in itself)`;
   const twoLeaders =
     overlaps.length > 0 && html`<details class="cited"><summary>${summary}</summary><ul>${overlaps}</ul></details>`;
   // A valid run has no moment of failure, so it opens at its first fault.
@@ -30,8 +30,8 @@ export function nodesSection(input: ReportInput, timeline: Timeline, episodes: r
     input.results.valid === true && first !== undefined && html` data-moment="${momentLink(first.fromNs)}"`;
 
   const lanes = nodeLanes(input, timeline);
-  return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes}<div id="network"></div>
-<div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div>${hatchPattern}
+  return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes}
+<div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div><div id="network"></div>${hatchPattern}
 <script type="application/json" id="network-data">${scriptJson(networkData(input, timeline, episodes))}</script></section>`;
 }
 
@@ -41,25 +41,30 @@ const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pat
 
 /** The keys are the CSS classes that draw the symbols. */
 const symbolLabels = {
-  'role leader': 'leader, with its term',
+  'role leader': 'leader',
   'role candidate': 'candidate',
   'role pre-candidate': 'pre-candidate',
   'role follower': 'follower',
-  'role mixed': 'many changes',
+  'role mixed': 'role changes too fast to draw',
   silent: 'unresponsive',
-  commit: 'commit index (the last one is on the left)',
-  'mark snapshot': 'snapshot',
+  'mark snapshot': 'snapshot taken',
   'mark installed': 'snapshot installed',
   'mark members': 'membership change',
+  commit: 'commit index; the number under a node’s name is the highest seen',
 };
 
 /** Explains only the symbols that the lanes have. */
 function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Html): Html {
   // A status does not tell a follower from a candidate.
   const isTraced = [...traces.values()].some(({ lines }) => lines > 0);
-  const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role leader': 'leader', 'role follower': 'not leader' };
+  const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role follower': 'not leader' };
   const symbols = Object.entries(labels).filter(([classes]) => lanes.text.includes(`class="${classes}"`));
   const kinds = new Map(bands.map(({ fault, colour }) => [fault.nemesis, [`hit c${colour}`, fault.nemesis] as const]));
-  const items = [...symbols, ...kinds.values()].map(([classes, label]) => html`<li class="${classes}">${label}</li>`);
-  return html`<ul class="legend static">${items}</ul>`;
+  const heading = isTraced ? 'Roles, numbered by term:' : 'Roles:';
+  return html`${legendList(heading, symbols)}${legendList('Shading on the affected nodes:', [...kinds.values()])}`;
+}
+
+function legendList(heading: string, entries: readonly (readonly [classes: string, label: string])[]): Content {
+  const items = entries.map(([classes, label]) => html`<li class="${classes}">${label}</li>`);
+  return items.length > 0 && html`<ul class="legend static"><li class="heading">${heading}</li>${items}</ul>`;
 }

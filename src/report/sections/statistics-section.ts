@@ -27,8 +27,8 @@ function functionTable(stats: HistoryStats, pairs: readonly ClientOperation[]): 
   }
   const rows = Object.entries(stats.byFunction).map(([f, counts]) => functionRow(f, counts, byFunction.get(f) ?? []));
   const totals = rows.length > 1 && html`<tfoot>${functionRow('all', stats, [])}</tfoot>`;
-  return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">
-<thead><tr><th>function</th>${numberHeadings(['operations', ...outcomes.map(outcomeWord)])}<th>errors</th></tr></thead>
+  return html`<div class="scroll" role="group" aria-label="Operations by type" tabindex="0"><table class="compact">
+<thead><tr><th>type of operation</th>${numberHeadings(['operations', ...outcomes.map(outcomeWord)])}<th>errors</th></tr></thead>
 <tbody>${rows}</tbody>${totals}</table></div>`;
 }
 

@@ -1,14 +1,18 @@
 // SVG parts for drawings along the time axis. Horizontal positions are percentages of the whole
 // run, which ends at `endNs`, so that all drawings line up at any width.
 
-import { type Html, html } from '../html.ts';
+import { type Content, type Html, html } from '../html.ts';
 import type { TimeRange } from './lane-segments.ts';
 
-/** The row in which the page's script writes the axis labels. */
-export const axisRow = html`<div class="lane axis-row"><div class="lane-name">seconds</div><svg class="plot axis" height="20" aria-hidden="true"></svg></div>`;
+/** Wraps a drawing in an SVG that the page's script scales and moves to show a part of the run. */
+export function zoomable(drawing: Content): Html {
+  return html`<svg class="zoom" x="0%" width="100%">${drawing}</svg>`;
+}
 
-/** The time cursor, which the page's script moves. */
-export const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0" y2="100%"/>`;
+const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0" y2="100%"/>`;
+
+/** This layer lies over a group of lanes, and holds the time cursor. */
+export const cursorLayer = html`<svg class="plot marks" aria-hidden="true">${zoomable(cursorLine)}</svg>`;
 
 /** The `x` and `width` attributes of a bar. Even the shortest bar has some width. */
 export function span(fromNs: number, toNs: number, endNs: number): Html {

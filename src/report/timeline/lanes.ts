@@ -1,6 +1,5 @@
-// Draws the nodes' roles over time. Each drawing is an SVG that fills the available width. Its
-// content is in an inner SVG with the class `zoom`, which the page's script scales and moves to
-// show a part of the run.
+// Draws the nodes' roles over time. The lanes have no axis of their own: they lie directly below
+// the timeline (overview.ts), and have its width and its zoom.
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
@@ -10,7 +9,7 @@ import type { NodeTrace } from '../../system/node-trace.ts';
 import { formatTime } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
-import { axisRow, cursorLine, label, percent, span } from './axis.ts';
+import { cursorLayer, label, percent, span, zoomable } from './axis.ts';
 import { affectedNodes } from './fault-reach.ts';
 import {
   type CommitStep,
@@ -50,8 +49,7 @@ export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
   });
   return html`<div class="lanes" id="lanes">
 ${lanes}
-<svg class="plot marks" aria-hidden="true"><svg class="zoom" x="0%" width="100%" height="100%">${cursorLine}</svg></svg>
-${axisRow}
+${cursorLayer}
 </div>`;
 }
 
@@ -59,8 +57,8 @@ ${axisRow}
 function faultLane(node: string, { bands, endNs }: Timeline): Html {
   const description = `${node}: ${countFaultsAndActions(bands.map(({ fault }) => fault))}`;
   return html`<div class="lane"><div class="lane-name"><b>${node}</b></div>
-<svg class="plot" height="${laneHeight - roleHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
-${bands.map((band) => faultBar(band, 0, endNs))}</svg></svg></div>`;
+<svg class="plot" height="${laneHeight - roleHeight}" role="img" aria-label="${description}">
+${zoomable(bands.map((band) => faultBar(band, 0, endNs)))}</svg></div>`;
 }
 
 function faultBar({ id, fault, colour, fromNs, toNs }: FaultSpan, y: number, endNs: number): Html {
@@ -88,6 +86,7 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   const silentRanges = silentPeriods(trace, offsetNs, endNs).filter(
     ({ fromNs }) => fromNs < lastClientNs - flushDelayNs,
   );
+  const faultBars = bands.map((band) => faultBar(band, roleHeight, endNs));
   const roleBars = segments.map((segment) => roleBar(node, segment, endNs));
   const silentBars = silentRanges.map((range) => silentBar(node, range, endNs));
   const termLabels = segments.map((segment) => termLabel(segment, silentRanges, endNs));
@@ -95,26 +94,22 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   const commits = commitLine(commitSteps(trace, offsetNs, endNs), endNs, maxCommit);
   const description = describeLane(node, trace, segments);
 
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitLabel(trace, input.results.valid === true ? 0 : maxCommit)}</div>
-<svg class="plot" height="${laneHeight}" role="img" aria-label="${description}"><svg class="zoom" x="0%" width="100%">
-${bands.map((band) => faultBar(band, roleHeight, endNs))}
-${roleBars}
-${silentBars}
-${termLabels}
-${marks}
-${commits}</svg></svg></div>`;
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${commitLabel(trace, input.results.valid === true ? 0 : maxCommit)}</div>
+<svg class="plot" height="${laneHeight}" role="img" aria-label="${description}">
+${zoomable([faultBars, roleBars, silentBars, termLabels, marks, commits])}</svg></div>`;
 }
 
-/** A node that ends with less than this share of the highest commit index stands out. */
+/** A node that reaches less than this share of the highest commit index stands out. */
 const laggingShare = 0.95;
 
-function lastCommitLabel({ commits }: NodeTrace, expected: number): Html | null {
-  const index = commits.at(-1)?.commitIndex;
-  if (index === undefined) {
+/** Shows the highest commit index. The last one may be 0, because the run ends with a restart. */
+function commitLabel({ commits }: NodeTrace, expected: number): Html | null {
+  if (commits.length === 0) {
     return null;
   }
+  const index = commits.reduce((max, { commitIndex }) => Math.max(max, commitIndex), 0);
   const lagging = index < laggingShare * expected && html` class="bad"`;
-  return html`<span${lagging} title="last commit index seen">${formatCount(index)}</span>`;
+  return html`<span${lagging} title="highest commit index seen">${formatCount(index)}</span>`;
 }
 
 function emptyLane(node: string, reason: string): Html {

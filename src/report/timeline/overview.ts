@@ -4,7 +4,7 @@ import { describeOutage } from '../../checker/health/outages.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { faultPeriod } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
-import { axisRow, cursorLine, label, percent, span } from './axis.ts';
+import { cursorLayer, label, percent, span, zoomable } from './axis.ts';
 import { anomalyLink, type FaultSpan, faultLink, type Timeline } from './timeline.ts';
 
 const rowHeight = 17;
@@ -15,8 +15,8 @@ const rowHeight = 17;
 const maxFullRows = 3;
 
 /**
- * Renders the timeline that stays in view. It always shows the whole run, with the time cursor and
- * the selected range.
+ * Renders the timeline that stays in view. Its time axis, whose labels the page's script writes,
+ * also serves the nodes' lanes below it.
  */
 export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   const { endNs, bands, ticks } = timeline;
@@ -37,17 +37,17 @@ export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
 
   return html`<section id="timeline" aria-label="Timeline">${toolbar(timeline)}
 <div class="lanes" id="overview" role="slider" tabindex="0" aria-label="Time cursor, in seconds" ${sliderValues}>
+<div class="lane axis-row"><div class="lane-name">seconds</div><svg id="axis" class="plot" height="18" aria-hidden="true"></svg></div>
 ${anomalyLane}
 ${faultLane}
 ${outageLane}
 ${emptyLane}
-<svg class="plot marks"><rect class="range" height="100%"/>${cursorLine}</svg>
-${axisRow}
+${cursorLayer}
 </div></section>`;
 }
 
 function lane(name: string, height: number, content: Content): Html {
-  const plot = html`<svg class="plot" data-lane="${name}" height="${height}">${content}</svg>`;
+  const plot = html`<svg class="plot" data-lane="${name}" height="${height}">${zoomable(content)}</svg>`;
   return html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`;
 }
 
