@@ -35,6 +35,8 @@ interface AnomalyContext {
   readonly timeline: Timeline;
   readonly twoLeaders: readonly TwoLeaders[];
   readonly isBrief: boolean;
+  /** Whether any finding has a cause. An open proof would push it off the first screen. */
+  readonly hasCause: boolean;
 }
 
 /**
@@ -53,8 +55,9 @@ export function findingsSection(
     return null;
   }
   const pairOf = indexPairs(operations);
-  const context = { results, pairOf, logs: new LogIndex(operations, pairOf), timeline, twoLeaders, isBrief };
   const firstExplained = explanations.findIndex(({ cause }) => cause !== null);
+  const logs = new LogIndex(operations, pairOf);
+  const context = { results, pairOf, logs, timeline, twoLeaders, isBrief, hasCause: firstExplained >= 0 };
   const listed = listedAnomalies(results);
   const entries = results.findings.slice(0, listed.length).map((finding, index) => {
     const [first, ...others] = listed[index] ?? [];
@@ -98,7 +101,7 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
 
   const parts = context.isBrief
     ? [list(causeLine ?? sentence, faults), folded(proofSummary, [list(causeLine && sentence, leaders), evidence])]
-    : [list(causeLine, sentence, faults, leaders), cause === null ? evidence : folded(proofSummary, evidence)];
+    : [list(causeLine, sentence, faults, leaders), context.hasCause ? folded(proofSummary, evidence) : evidence];
   return html`<div id="${id}"${moment}>${parts}</div>`;
 }
 

@@ -60,7 +60,7 @@ function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Html): Html
   const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role follower': 'not leader' };
   const symbols = Object.entries(labels).filter(([classes]) => lanes.text.includes(`class="${classes}"`));
   const kinds = new Map(bands.map(({ fault, colour }) => [fault.nemesis, [`hit c${colour}`, fault.nemesis] as const]));
-  const heading = isTraced ? 'Roles, numbered by term:' : 'Roles:';
+  const heading = isTraced ? 'Roles, numbered by term:' : 'Reported roles:';
   return html`${legendList(heading, symbols)}${legendList('Shading on the affected nodes:', [...kinds.values()])}`;
 }
 

@@ -51,15 +51,13 @@ export function findLeaderships({ traces, test }: ReportInput, endNs: number): L
 
     const silences = silentPeriods(trace, offsetNs, endNs);
     const segments = roleSegments(trace, offsetNs, endNs).filter(({ role }) => role === 'leader');
-    return segments.map(({ term, fromNs, toNs }) => {
-      // A node that is down claims nothing.
-      const silentFromNs = silences.find((silence) => silence.toNs > fromNs)?.fromNs ?? toNs;
-      return {
-        node,
-        name: term === null ? node : `${node} (term ${term})`,
-        fromNs,
-        toNs: Math.min(toNs, silentFromNs),
-      };
+    return segments.flatMap(({ term, fromNs, toNs }) => {
+      // A node claims nothing while it is silent, but may go on leading afterwards.
+      const breaks = silences.filter((silence) => silence.toNs > fromNs && silence.fromNs < toNs);
+      const name = term === null ? node : `${node} (term ${term})`;
+      return [fromNs, ...breaks.map((silence) => silence.toNs)]
+        .map((startNs, index) => ({ node, name, fromNs: startNs, toNs: breaks[index]?.fromNs ?? toNs }))
+        .filter((period) => period.fromNs < period.toNs);
     });
   });
 }
