@@ -52,7 +52,7 @@ export function faultTitle({ nemesis, description, title, verb, hit = [], leader
  */
 export function describeEffect({ effective, endTime }: FaultRecord): string {
   if (effective) {
-    return 'effective';
+    return 'took effect';
   }
   return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
 }

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
 import type { Operation } from '../../../src/history/operation.ts';
 import { observedRoles } from '../../../src/report/timeline/node-traces.ts';
+import { findLeaderships } from '../../../src/report/timeline/two-leaders.ts';
+import { reportInput } from '../fixture-input.ts';
+import { validRun } from '../fixture-run.ts';
 
 function roleAt(time: number, node: string, role: string, term: number | null = null): Operation {
   return { index: 0, time, type: 'info', process: 'nemesis', f: 'node-role', value: { node, role, term } };
@@ -22,4 +25,14 @@ it('shows the leaders that the controller observed', () => {
     [50, 'follower', 4],
   ]);
   expect(traces.get('n1')?.gaps).toEqual([{ from: 20, to: 50, restarted: true }]);
+});
+
+it('shows a leader again when it answers after a silence', () => {
+  const history = [roleAt(0, 'n1', 'leader', 3), roleAt(2e9, 'n1', 'silent'), roleAt(5e9, 'n1', 'leader', 3)];
+  const input = reportInput(validRun(), { traces: observedRoles(history, 9e9) });
+  const test = { ...input.test, traceOffsetsNs: { n1: 0 } };
+  expect(findLeaderships({ ...input, test }, 9e9)).toMatchObject([
+    { fromNs: 0, toNs: 2e9 },
+    { fromNs: 5e9, toNs: 9e9 },
+  ]);
 });
