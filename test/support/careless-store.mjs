@@ -15,6 +15,8 @@ export default defineSystem({
     set: (node) => ({ add: save(node), read: (key) => list(node, key) }),
     register: (node) => ({ write: save(node), read: async (key) => (await list(node, key)).at(-1) ?? null }),
     counter: (node) => ({ add: save(node), read: async (key) => (await list(node, key)).reduce((a, b) => a + b, 0) }),
+    queue: (node) => ({ enqueue: (element) => save(node)('in', element), dequeue: () => node.post('/dequeue', []) }),
+    append: (node) => ({ transact: (parts) => node.post('/transact', parts) }),
     'unique-ids': (node) => ({ generate: () => node.post('/id', []) }),
   },
 });

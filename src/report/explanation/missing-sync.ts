@@ -66,10 +66,16 @@ export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evid
   const { fromNs, untilNs } = periodOfLoss(focus);
   const writes = lost.filter(({ isReadBack, cutNs }) => isReadBack !== false && cutNs <= untilNs);
   const lastCutNs = writes.reduce((latest, { cutNs }) => Math.max(latest, cutNs), -1);
+  const isOnResponder = ({ operation, write }: Suspect) => Number(write.node === nodeOf(operation));
   const [best] = operationsBefore(lastCutNs, evidence)
     .flatMap((operation) => suspectsOf(operation, writes, evidence))
     .filter(({ write }) => write.cutNs >= fromNs)
-    .sort((a, b) => Number(b.hasValue) - Number(a.hasValue) || a.doubts.length - b.doubts.length);
+    .sort(
+      (a, b) =>
+        Number(b.hasValue) - Number(a.hasValue) ||
+        a.doubts.length - b.doubts.length ||
+        isOnResponder(b) - isOnResponder(a),
+    );
   if (best === undefined) {
     return null;
   }
@@ -143,15 +149,19 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
   const hasWords = (write: StoredLostWrite, sought: readonly string[]) =>
     sought.every((word) => write.words.includes(word));
   const hasValue = (write: StoredLostWrite) => words.length > 0 && hasWords(write, words);
+  // Values repeat among keys. A key may be in the data, or in the file's name.
+  const hasKey = (write: StoredLostWrite) =>
+    hasWords(
+      write,
+      keyWords.filter((word) => !wordsIn(write.path).includes(word)),
+    );
   const isInTime = ({ timeNs }: StoredLostWrite) => timeNs <= endOf(operation) + toleranceNs;
   // A text without the lost element is some other write. A sum or an id may be stored changed.
   const mayEncode = ({ isText }: StoredLostWrite) => !isText || familyOf(focus.anomaly.kind) === undefined;
 
   const related = lost
     .filter(({ timeNs }) => timeNs >= startOf(operation) - toleranceNs)
-    .filter((write) =>
-      isInTime(write) ? hasValue(write) || mayEncode(write) : hasValue(write) && hasWords(write, keyWords),
-    );
+    .filter((write) => (isInTime(write) ? hasValue(write) || mayEncode(write) : hasValue(write) && hasKey(write)));
   const losers = [...new Set(related.map(({ node }) => node))];
   const timelyLosers = new Set(related.filter(isInTime).map(({ node }) => node));
   const unaffected = spec.nodes.filter((node) => !losers.includes(node));
@@ -166,7 +176,7 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
     .map((write) => {
       const { node, isReadBack, entry, otherSyncNs = Number.NEGATIVE_INFINITY } = write;
       const doubts = [
-        !hasValue(write) && 'this write belongs to that operation',
+        !(hasValue(write) && hasKey(write)) && 'this write belongs to that operation',
         !isInTime(write) && 'the value had been written before',
         !isProvenLost(operation, focus) && 'this loss led to the anomaly',
         isReadBack === null && `${node} reads that file when it starts`,

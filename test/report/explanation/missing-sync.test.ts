@@ -49,6 +49,7 @@ describe('the evidence for a missing sync', () => {
 
   it.each([
     ['the data is binary', causeOf([{ words: [], isText: false }])],
+    ['the value may be of another key', causeOf([{ words: ['j', '7'] }])],
     ['the file may be a log', causeOf([{ isReadBack: null }])],
     ['a write-ahead log may have the value', causeOf([{ otherSyncNs: 1.2e9 }])],
     ['other replicas may have it', causeOf([{}], { nodes })],
@@ -82,6 +83,8 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
     ['no-sync', 'register', cuts, /^A missing fsync: .*write .* to \/data\/db /],
     ['no-sync', 'unique-ids', cuts, /^A missing fsync: .*generate.* to \/data\/db /],
     ['no-sync', 'counter', cuts, /^Possibly a missing fsync: .*add .* to \/data\/db /],
+    ['no-sync', 'queue', cuts, /missing fsync: .*queue.* to \/data\/db /],
+    ['no-sync', 'append', cuts, /missing fsync: .*append.* to \/data\/db /],
     ['unsynced-contents', 'set', cuts, /^A missing fsync: .* to \/data\/db /],
     ['unsynced-rename', 'set', cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
     ['unsynced-creation', 'set', cuts, /missing fsync of a directory: .*directory \/data .*creation/],

@@ -47,7 +47,18 @@ function save(key, value) {
   return value;
 }
 const list = (key) => updates.filter(([other]) => other === key).map(([, value]) => value);
-const routes = { '/save': save, '/list': list, '/id': () => save('id', updates.length + 1) };
+function dequeue() {
+  const element = list('in').find((each) => !list('out').includes(each));
+  return element === undefined ? null : save('out', element);
+}
+const transact = (...parts) => parts.map(([f, key, value]) => [f, key, f === 'r' ? list(key) : save(key, value)]);
+const routes = {
+  '/dequeue': dequeue,
+  '/transact': transact,
+  '/save': save,
+  '/list': list,
+  '/id': () => save('id', updates.length + 1),
+};
 
 require('node:http')
   .createServer(async (request, response) => {
