@@ -1,5 +1,6 @@
-// Condenses the result of a batch into the record that a nightly run stores. A batch is either a
-// single run or a swarm. Both get the same kind of record, so that triage need not tell them apart.
+// Condenses the result of a batch into the record that a nightly run stores. A batch is a group of
+// runs of one test: either a single run or a swarm. Both get the same kind of record, so that
+// triage.ts need not tell them apart.
 
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
@@ -26,7 +27,7 @@ export interface BatchRecord {
   readonly inconclusive: readonly Omit<InconclusiveReason, 'tests'>[];
   /** Caveats on the runs' verdicts, such as restarts after crashes. Absent if there are none. */
   readonly warnings?: readonly string[] | undefined;
-  /** Why this batch would be unknown as a swarm of its own. */
+  /** Why this batch, taken alone as a swarm, has an unknown verdict. Absent if it has not. */
   readonly unknownReason?: string | undefined;
   /** The kinds of faults that had no effect in any of this batch's simulated runs. */
   readonly ineffectiveFaults?: readonly string[] | undefined;
@@ -75,10 +76,10 @@ interface SwarmRunJson extends Omit<RunSummary, 'test' | 'valid'> {
   readonly abortCode?: string | undefined;
 }
 
-/** The reason of a run that passed its checks, but in which no fault took effect. */
+/** The reason code for a run that is inconclusive only because none of its faults took effect. */
 export const noEffectCode = 'no-effect';
 
-/** The reason of a run in which a node crashed before the cluster was up. */
+/** The reason code for a run that is inconclusive because a node crashed during startup. */
 export const startCrashCode = 'start-crash';
 
 type Outcome = Omit<BatchRecord, 'test' | 'index' | 'startedAt' | 'seconds'>;
@@ -169,8 +170,8 @@ function summarizeSwarm(
     return valid === null ? 'simulation-failed' : unknownCode;
   };
 
-  // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has
-  // one in the next.
+  // Store ineffective faults separately from other warnings. They are reported only if they had no
+  // effect in any batch of the test.
   const ineffectiveFaults = warnings.flatMap(({ ineffectiveFault }) => ineffectiveFault ?? []);
   const otherWarnings = warnings
     .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)

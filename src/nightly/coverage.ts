@@ -1,5 +1,7 @@
-// Counts the checked runs that reached each workload, fault, scenario, hard case and rare state.
-// A test lists the situations that it plans, so that the report can name what is missing.
+// Computes the coverage of a nightly run: how many runs with a verdict reached each situation. A
+// situation is a workload, a kind of fault, a scenario, a hard case, or a rare internal state of
+// the system. Each test lists the situations that it should reach, so that the report can name the
+// missing ones.
 
 import { getOrCreate } from '../base/multimap.ts';
 import { allowedFaults } from '../controller/scenarios/allowed-faults.ts';
@@ -17,7 +19,8 @@ import type { TestCase } from './scheduler.ts';
 
 /** The situations that runs with these specs and workloads should reach. */
 export function plannedSituations(specs: readonly RunSpec[], workloads: readonly string[]): readonly Situation[] {
-  // A spec names a user-defined nemesis by its module, which is not the name of its faults.
+  // Only built-in faults are listed. A spec names a user-defined nemesis by its module path, which
+  // would not match the name under which its faults are recorded.
   const faults = nemesisKinds.filter((kind) =>
     specs.some(({ nemeses }) => nemeses.some(({ name }) => name === kind.name)),
   );
@@ -81,7 +84,10 @@ export function summarizeCoverage(
     .map(([key, entry]) => ({ ...entry, reachedRecently: isReached(entry) || earlier.has(key) }));
 }
 
-/** A test that plays any hard case should reach all that its faults allow. */
+/**
+ * Returns the hard cases that a test should reach. If it attempted any, these are all cases that
+ * its kinds of faults can produce, except for the cases that test a node's repair.
+ */
 function playableCases(counts: readonly SituationCount[]): readonly Situation[] {
   if (!counts.some(({ kind }) => kind === 'hard-case')) {
     return [];
@@ -96,7 +102,10 @@ export function isReached({ docker, sim }: Pick<CoverageEntry, 'docker' | 'sim'>
   return docker + sim > 0;
 }
 
-/** Warns of the workloads and faults that no run has tested. The other situations take luck. */
+/**
+ * Warns of the workloads and faults that no run has tested. Other kinds of situations get no
+ * warning, because reaching them depends on chance.
+ */
 export function describeUncovered(coverage: readonly CoverageEntry[]): readonly string[] {
   return ['workload', 'fault'].flatMap((kind) => {
     const names = coverage.filter((entry) => entry.kind === kind && !isReached(entry)).map(({ name }) => name);

@@ -1,8 +1,10 @@
-// Executes the batches that the scheduler picks, and decides when, and how many at a time.
+// Executes the batches that the scheduler picks, and decides when, and how many at a time. A batch
+// is one Docker run, or a group of simulated runs of the same test.
 //
-// Docker runs and simulations alternate, and each get half of the time. Several Docker clusters
-// run in parallel. Simulated batches run one at a time, because each already uses every core.
-// They can stop at any time, so they also fill the end of the budget, where no cluster fits.
+// Docker runs and simulations alternate in time slices, and each get half of the time. Several
+// Docker clusters run in parallel. Simulated batches run one at a time, because each already uses
+// every core. They can stop at any moment, so they also fill the end of the time budget, when too
+// little is left for a Docker run.
 
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import type { Interrupt } from '../base/interrupt.ts';
@@ -33,8 +35,8 @@ interface BackendState {
   readonly limiter: AdaptiveLimiter;
   usedMs: number;
   /**
-   * For each test, the least time by which a checked batch exceeded its estimate. The first batch
-   * may also have built an image, which the later ones need not.
+   * For each test, how much longer than estimated its batches take. The minimum is kept, because
+   * the first batch may also have built an image.
    */
   readonly excessMs: Map<TestCase, number>;
 }
@@ -45,7 +47,10 @@ interface BackendState {
  */
 const timeSlices = 4;
 
-/** The rest of a budget is for the last runs to stop, and for their reports. */
+/**
+ * Returns the part of a time budget that is available for runs. The rest is reserved for stopping
+ * the last runs and writing their reports.
+ */
 export function usableMs(budgetMs: number): number {
   return budgetMs - Math.min(0.02 * budgetMs, 15_000);
 }
@@ -99,7 +104,8 @@ async function runAndRecord(execution: NightlyExecution, batch: Batch, state: Ba
   }
   state.limiter.adjust(record);
 
-  // Investigating counts towards the budget, but says nothing about how long the next batch takes.
+  // The stored duration includes shrinking, which uses up the budget too. The estimates above
+  // exclude it, because the next batch may have nothing to shrink.
   const investigated = await execution.investigate(record);
   execution.onBatch({ ...investigated, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 });
 }
@@ -160,7 +166,8 @@ async function runBatch(execution: NightlyExecution, batch: Batch): Promise<Batc
     ...(test.workload === null && variant && { workload: variant.workload }),
     ...(needsTimeLimit && { timeLimit: variant.timeLimitMs / 1000 }),
     seed: firstSeed,
-    // A known failure is repeated as its command says, and not as part of a series.
+    // Omit `seeds` when repeating the seed of a known failure. That option would make the run part
+    // of a series, which can change the faults that the seed selects.
     ...(test.seed === undefined && { seeds: runs }),
     runsDir: `${execution.folder}/runs`,
   };

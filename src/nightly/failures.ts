@@ -3,8 +3,14 @@
 //
 //   new -> ongoing -> fixed -> regressed -> ongoing
 //
-// A failure that is not fixed is accepted instead, for as long as the configuration says so. But
-// a regression always fails its night, because the acceptance may be left over from before the fix.
+// The ledger is the file that tracks failures from night to night. It identifies a failure by its
+// system and its signature, a description that is the same in all runs that fail in that way. A
+// failure is fixed once its retests (reruns of the seeds that showed it) and enough similar runs
+// have passed.
+//
+// An unfixed failure that the `accept` option lists has the state `accepted`, and does not fail the
+// CI job. A regression always fails the job, because its entry in `accept` may be left over from
+// before the fix.
 
 import { formatCount, plural } from '../base/format.ts';
 import { ownValue } from '../base/value-checks.ts';
@@ -37,10 +43,11 @@ export interface Night {
   readonly ref: NightlyRef;
   readonly tests: readonly TestCase[];
   readonly batches: readonly BatchRecord[];
-  /** Nothing is fixed while runs are missing, because one of those may have failed. */
+  /** Whether all runs have reported. If not, no failure is declared fixed. */
   readonly isComplete: boolean;
 }
 
+/** A failure, with tonight's runs that showed it. */
 interface Sighting extends Pick<LedgerEntry, 'system' | 'signature'> {
   readonly runs: readonly RunSummary[];
 }
@@ -55,7 +62,8 @@ export function nextFailures(before: Ledger, night: Night, accept: readonly Acce
   const isAccepted = ({ test }: RunSummary, signature: Signature): boolean =>
     accept.some((each) => accepts(each, { system: systems.get(test) ?? '', signature, state: 'ongoing' }));
 
-  // An accepted failure must not hide what it would otherwise explain.
+  // A signature subsumes the other failures of its run that it probably caused. If it is accepted,
+  // count those failures separately, so that the acceptance cannot hide them.
   const runs = night.batches
     .flatMap((batch) => batch.runs)
     .map((run) => {
@@ -98,7 +106,10 @@ export function sightingsOf(runs: readonly RunSummary[], tests: readonly TestCas
   );
 }
 
-/** A planted bug makes another system, so that its failures cannot hide real ones. */
+/**
+ * Returns the system's name in the ledger. A system with a planted bug (`--bug`) gets a name of its
+ * own, so that its failures cannot hide real ones.
+ */
 export function systemOf({ system, bug }: Pick<TestCase, 'system' | 'bug'>): string {
   return bug === null ? system : `${system} with bug ${bug}`;
 }
@@ -132,7 +143,10 @@ function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }
   };
 }
 
-/** Keeps a run of each backend that has had the failure, also if only on an earlier night. */
+/**
+ * Chooses the failed runs that later nights repeat. They include one run for each backend on which
+ * the failure has occurred, tonight or earlier.
+ */
 function chooseRetests(runs: readonly RunSummary[], known: LedgerEntry | undefined, { tests }: Night) {
   const tonight = [...new Map(runs.map((run) => [run.command, run.test]))].map(([command, name]) => {
     const test = tests.find((each) => each.name === name);
@@ -150,8 +164,9 @@ function chooseRetests(runs: readonly RunSummary[], known: LedgerEntry | undefin
 }
 
 /**
- * A seed that now has an accepted failure, or no verdict, may never be valid again. Once enough
- * other runs have passed, the next seed takes its place, and must be valid on a later night.
+ * Replaces retests that may never pass, because their seed now hits an accepted failure or has no
+ * verdict. Once enough similar runs have passed, such a retest moves on to the next seed, which
+ * must pass on a later night.
  */
 function replaceStuckRetests(failure: Failure, { batches }: Night, acceptedRuns: readonly RunSummary[]): Failure {
   if (failure.state === 'fixed' || failure.proof.passed < failure.proof.needed) {
@@ -176,7 +191,11 @@ export function stateWhenSeen(previous: FailureState | undefined): FailureState 
   return previous === 'fixed' ? 'regressed' : 'ongoing';
 }
 
-/** Asks for so many passes that, at its lowest rate, the failure has a 99 % chance to occur. */
+/**
+ * Determines how many similar runs must pass before a failure counts as fixed: enough that an
+ * unfixed failure would recur with 99 % probability, at the lowest rate seen so far. For example, a
+ * failure in 10 % of the runs needs 44 passes, because 0.9 ** 44 < 0.01.
+ */
 function proofFor(runs: readonly RunSummary[], known: LedgerEntry | undefined, { tests, batches }: Night): Proof {
   const { workload, faults: candidates, test: firstTest } = runs[0]!;
   const alike = runs.filter((run) => run.workload === workload);

@@ -1,5 +1,6 @@
-// Turns the stored batches of a nightly run, or of its shards, into a verdict and a report, and
-// updates the ledger. Each file is replaced atomically.
+// Turns the stored results of a nightly run, or of its shards on several machines, into a verdict
+// and a report. Also updates the ledger, the file that tracks failures from night to night. Each
+// file is replaced atomically.
 
 import { join } from 'node:path';
 import { exitStatusOf } from '../api/status.ts';
@@ -40,7 +41,8 @@ export function finalizeNightly(
   { nightlyDir, accept }: NightlyOutput,
 ): NightlyResult {
   const obstacles = new Set(manifest.obstacles);
-  // The verdict of a swarm depends only on its own seeds.
+  // A swarm on Kubernetes (`run --shards`) also ends here. It ignores the ledger, because its
+  // verdict depends only on its own seeds.
   const isSwarm = manifest.tests.some(({ swarmSize }) => swarmSize);
   const ledger = isSwarm ? emptyLedger : readLedger(nightlyDir, (sentence) => obstacles.add(sentence));
   const before = ledgerBefore(ledger, manifest.id);
@@ -52,7 +54,8 @@ export function finalizeNightly(
   const record = { ...triaged, failures: triaged.failures.map(withCommits) };
 
   writeNightlyReport(folder, record, before.nights);
-  // A shard is recorded when it is merged. A nightly run that others have followed is final.
+  // Leave the ledger alone for a single shard, which is recorded when the shards are merged, and
+  // for a nightly run that is already recorded there and followed by newer ones.
   if (!isSwarm && manifest.shard.count === 1 && !before.nights.some(({ id }) => id === manifest.id)) {
     saveNight(nightlyDir, before, toPastNightly(record), record.failures);
   }

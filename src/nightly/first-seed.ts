@@ -4,12 +4,13 @@ import { drawSpec } from '../search/swarm/draw.ts';
 import type { Situation } from '../search/swarm/situations.ts';
 import { firstSimBatchSize } from './scheduler.ts';
 
-/** Drawing a run's options takes about a millisecond. */
+/** Limits the search, because generating the options of one run takes about a millisecond. */
 const maxCandidates = 100;
 
 /**
- * Returns the first seed of a batch that has all planned faults, or else the most. A swarm draws
- * some faults for less than one run in a hundred, so a short nightly run could miss them.
+ * Chooses a swarm's first seed so that its first `firstSimBatchSize` runs include as many of the
+ * planned kinds of faults as possible. Some faults occur in fewer than one run in a hundred, so a
+ * short nightly run could otherwise miss them.
  */
 export function findFirstSeed(request: RunRequest, planned: readonly Situation[], nightlySeed: number): number {
   const random = seededRandom(nightlySeed).fork('first seed');

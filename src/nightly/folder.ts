@@ -1,5 +1,6 @@
-// Reads and writes the folder of a nightly run. The manifest is written first, and each batch is
-// appended as one line when it ends. So a crash loses only the batches in progress.
+// Reads and writes the folder of a nightly run. The manifest, with the options and tests, is
+// written first. The result of each batch (a group of runs of one test) is appended as one line
+// when the batch ends. So a crash loses only the batches in progress.
 
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +38,7 @@ export interface NightlyMetadata
   > {
   /** Whether the nightly run, or any of its shards on other machines, was interrupted or killed. */
   readonly wasInterrupted: boolean;
-  /** Set in the reports that precede the last one. They remain only after a crash or a kill. */
+  /** Set in interim reports. The final report replaces them, unless the process dies first. */
   readonly mayBeRunning?: boolean;
   /** Why planned tests cannot run, such as a missing Docker engine, as sentences. */
   readonly obstacles?: readonly string[] | undefined;
@@ -129,7 +130,8 @@ function toJsonLine(batch: BatchRecord): string {
 
 export function readNightly(folder: string): StoredNightly {
   const manifest = readJsonFile<NightlyManifest>(folder, nightlyFiles.manifest);
-  // These are untrusted, and name folders that are written and removed.
+  // The id and the shard number are untrusted, and become part of paths that are written and
+  // removed.
   if (!/^\w[\w.-]*$/.test(manifest.id) || !Number.isInteger(manifest.shard?.number)) {
     throw new UsageError('not-a-nightly-run', `${join(folder, nightlyFiles.manifest)} has an invalid id or shard`, {
       remedy: 'Restore the file, or remove its folder.',
@@ -144,7 +146,7 @@ export function readNightly(folder: string): StoredNightly {
 
 /**
  * Keeps only the latest record of each batch. A batch has several records if it was interrupted and
- * then repeated, or if it has failed and was then investigated.
+ * then repeated, or if it was stored both before and after its failures were shrunk.
  */
 export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
   const latest = new Map<string, BatchRecord>();
@@ -155,8 +157,8 @@ export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRe
 }
 
 /**
- * Combines two attempts at one shard, which share a folder. Each batch counts once: the one with
- * more failures, or else that of a finished attempt.
+ * Combines two attempts at one shard, as when Kubernetes has replaced a pod. If both executed the
+ * same batch, the record with more failures is kept. In a tie, the finished attempt wins.
  */
 export function mergeAttempts(a: StoredNightly, b: StoredNightly): StoredNightly {
   const preferred = b.manifest.isFinished ? b : a;
@@ -264,7 +266,7 @@ function parseOrThrow<T>(path: string, text: string): T {
 
 /**
  * Calls `write`, and converts any error to a user-facing one that suggests choosing another path
- * with `flag`. That is null if no flag sets the path.
+ * with `flag`. Pass null if no flag sets the path.
  */
 export function wrapWriteErrors(
   path: string,

@@ -6,7 +6,10 @@ export function currentCommit(): string | null {
   return git('rev-parse', 'HEAD');
 }
 
-/** Lists the commits after `good` up to `bad`. A shallow clone only gives their range. */
+/**
+ * Lists the commits after `good` up to `bad`. If git cannot list them, as in a shallow clone,
+ * returns only the range `good...bad`.
+ */
 export function listCommits(good: string, bad: string): readonly string[] {
   const log = git('merge-base', good, bad) === good ? git('log', '--format=%h %s', `${good}..${bad}`) : null;
   const range = good === bad ? 'none' : `${good.slice(0, 10)}...${bad.slice(0, 10)}`;

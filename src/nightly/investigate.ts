@@ -22,8 +22,9 @@ interface Investigation {
 const shrinkBudgetMs = { min: 2000, max: 30_000 };
 
 /**
- * Adds the cause from its report to each failed run of a batch, and shrinks one simulated run for
- * each failure that has not been tried yet.
+ * Post-processes the failed runs in a batch of a nightly run. Copies each run's cause from its
+ * report, and shrinks one simulated run per distinct failure (signature), unless an earlier batch
+ * has already tried to shrink that failure.
  */
 export async function investigate(batch: BatchRecord, investigation: Investigation): Promise<BatchRecord> {
   const { folder, manifest } = investigation.nightly;

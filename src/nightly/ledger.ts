@@ -1,5 +1,6 @@
-// Reads and writes `ledger.json`, the only file that connects one nightly run to the next. It may
-// come from a cache or a download, so it is validated, and has options instead of command lines.
+// Reads and writes `ledger.json`, which tracks failures and statistics from one nightly run to the
+// next. The file may come from a CI cache or a download, so it is untrusted. It is validated, and
+// stores failed runs as options, never as shell commands.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +19,7 @@ export interface Ledger {
 }
 
 interface StoredLedger extends Ledger {
-  /** The failures before the last nightly run, which may be resumed or merged again. */
+  /** The failures as they were before the last nightly run. See `ledgerBefore`. */
   readonly previousFailures: readonly LedgerEntry[];
 }
 
@@ -87,7 +88,10 @@ export function keyOf({ system, signature }: Pick<LedgerEntry, 'system' | 'signa
   return `${system}: ${signature.id}`;
 }
 
-/** Reads the ledger. A missing one is empty. So is a corrupt one, which `onCorrupt` reports. */
+/**
+ * Reads the ledger. Returns an empty one if the file is missing or corrupt, and calls `onCorrupt`
+ * in the second case.
+ */
 export function readLedger(nightlyDir: string, onCorrupt?: (sentence: string) => void): StoredLedger {
   const path = resolveFile(nightlyDir, ledgerFile);
   const result = v.safeParse(ledgerSchema, path ? parseUntrustedJson(readFileSync(path, 'utf8')) : emptyLedger);
@@ -97,7 +101,10 @@ export function readLedger(nightlyDir: string, onCorrupt?: (sentence: string) =>
   return result.success ? result.output : emptyLedger;
 }
 
-/** Takes back what a nightly run has recorded so far, so that its runs never count twice. */
+/**
+ * Returns the ledger as it was before the nightly run `id`, if that is the latest. A nightly run is
+ * saved repeatedly, and may be resumed or merged again, but its results must count only once.
+ */
 export function ledgerBefore({ nights, failures, previousFailures }: StoredLedger, id: string): Ledger {
   return nights.at(-1)?.id === id ? { nights: nights.slice(0, -1), failures: previousFailures } : { nights, failures };
 }
@@ -107,7 +114,7 @@ export function saveNight(nightlyDir: string, before: Ledger, night: PastNightly
   writeLedger(nightlyDir, { nights, failures, previousFailures: before.failures });
 }
 
-/** Puts back entries that the ledger has lost. */
+/** Adds failures that were recovered from GitHub issues after the ledger had lost them. */
 export function restoreFailures(nightlyDir: string, restored: readonly LedgerEntry[]): void {
   const { nights, failures, previousFailures } = readLedger(nightlyDir);
   const addTo = (list: readonly LedgerEntry[]) => [

@@ -1,5 +1,8 @@
 // Creates the manifest of a new nightly run: its seed, budget and tests. A resumed nightly run and
 // the pods of a Job take these from the manifest, and do not plan again.
+//
+// The tests include retests: reruns of the seeds that failed on earlier nights, which the ledger
+// (ledger.ts) lists. `obstacles` are sentences that explain why planned tests cannot run.
 
 import { availableParallelism, totalmem } from 'node:os';
 import { type Context, loggerOf } from '../api/progress.ts';
@@ -31,7 +34,7 @@ interface ManifestRequest {
   readonly options: NightlyOptions;
   /** The options from the configuration file. They apply where a test has none. */
   readonly defaults: NightlyOptions;
-  /** Both of these, merged and parsed. */
+  /** `defaults` and `options`, merged and parsed. */
   readonly values: NightlyValues;
 }
 
@@ -48,7 +51,8 @@ export async function createManifest(request: ManifestRequest, context: Context)
   if (tests.length > 0 || isJob(values)) {
     requireRunnableTest(tests, values);
   }
-  // Other tests that get no time go first in the next nightly run, but these would never run.
+  // Report tests that are longer than the whole budget, because they would never run. A test that
+  // merely gets no turn tonight goes first in the next nightly run.
   const tooLong = tests.filter((test) => !test.failure && estimateDurationMs({ test }) > values.budgetMs);
   if (tooLong.length > 0) {
     obstacles.push(`The budget is too short for ${plural(tooLong.length, 'test')} in containers.`);
@@ -112,7 +116,8 @@ async function planTests(request: ManifestRequest, seed: number, warn: (message:
     return { tests: wanted, obstacles: [...obstacles] };
   }
 
-  // Simulations cannot make the nightly run valid now, but they may still find a failure.
+  // Docker is unavailable, so simulate what can be simulated. The nightly run can no longer be
+  // valid, but it may still find a failure.
   const substitutes = await expandTests(values.tests, { ...plan, hasDocker: false });
   const possible = [...wanted, ...substitutes].filter((test) => !needsEngine(test, values));
   const tests = [...new Map(possible.map((test) => [test.name, test])).values()];
@@ -170,8 +175,8 @@ export function describeStart(): Pick<NightlyManifest, 'id' | 'startedAt' | 'ver
 }
 
 /**
- * The options that the tests share. The seed is not one of them: each batch gets its own. Nor is
- * the cluster of a Job.
+ * Returns the run options that all tests share. They exclude `seed`, because each run gets its own.
+ * For a Job they also exclude `kubernetes`, which then says where the Job runs.
  */
 function pickRunOptions(options: NightlyOptions, values: NightlyValues): RunOptions {
   const excluded = isJob(values) ? ['seed', 'kubernetes'] : ['seed'];
@@ -181,7 +186,10 @@ function pickRunOptions(options: NightlyOptions, values: NightlyValues): RunOpti
   );
 }
 
-/** Returns the retests of a failure and, unless it is fixed, further seeds with its options. */
+/**
+ * Returns the retests of a known failure. If more runs must pass before it counts as fixed, adds a
+ * test that runs the same options with new seeds.
+ */
 async function testsOfFailure(
   entry: LedgerEntry,
   planned: readonly TestCase[],
@@ -213,7 +221,8 @@ async function testsOfFailure(
   const { workload, needed, passed } = entry.proof;
   if (!isRegressionTest && passed < needed) {
     const { seed: _, ...stored } = entry.retests[0]!;
-    // Twice the missing runs allow for those in which a fault has no effect.
+    // Plan twice as many runs as are still needed, because a run does not count if one of the
+    // relevant faults has no effect.
     tests.push({
       ...(await create(furtherSeedsName(entry), { workload: workload || undefined, ...stored })),
       furtherSeeds: 2 * (needed - passed),

@@ -1,5 +1,9 @@
 // The documents in which nightly runs store their results. `docs/nightly.schema.json` is generated
 // from `NightlyRecord`, including its comments.
+//
+// The ledger is the file that tracks failures from night to night. A signature identifies a failure
+// across runs. A retest repeats a run that failed on an earlier night. A situation is something
+// that a run can cover, such as a workload or a kind of fault.
 
 import type { Validity } from '../checker/verdict.ts';
 import type { Signature } from '../controller/signature.ts';
@@ -41,7 +45,7 @@ export interface NightlyRecord {
   readonly skippedTests: readonly string[];
   /** Shards that were missing when the nightly run was merged, such as `2/4`. */
   readonly missingShards: readonly string[];
-  /** All failures of the ledger, including those that were fixed earlier. Safety comes first. */
+  /** All known failures, even fixed ones. Those that fail the CI job come first, by severity. */
   readonly failures: readonly Failure[];
   readonly accept: readonly Acceptance[];
   /** For each system, the workloads that had a valid run. */
@@ -153,18 +157,18 @@ export interface LedgerEntry {
   readonly since: NightlyRef;
   readonly firstSeen: NightlyRef;
   readonly lastSeen: NightlyRef;
-  /** The last nightly run in which its workload passed before it appeared or regressed. */
+  /** The last nightly run that passed this workload before the failure appeared or regressed. */
   readonly lastGood: NightlyRef | null;
-  /** The commits from then until it appeared, or their range if the clone was shallow. */
+  /** The commits between `lastGood` and the failure. In a shallow clone, only their range. */
   readonly commits: readonly string[];
   /** Runs that failed. Later nightly runs repeat them. */
   readonly retests: readonly StoredOptions[];
-  /** The system options that the user had set in those runs. Retests take today's values. */
+  /** The names of the system options that the user had set. Retests use their current values. */
   readonly configured: readonly string[];
   readonly proof: Proof;
 }
 
-/** A fix needs valid runs of this test and workload, in which all these faults took effect. */
+/** The evidence for a fix: `needed` runs of this test and workload must pass under these faults. */
 export interface Proof {
   readonly test: string;
   /** Empty if the workload of the failed run is not known. */
@@ -180,7 +184,7 @@ export interface Failure extends LedgerEntry {
   readonly status: string;
   /** The reason for which it is accepted, if it is. */
   readonly reason: string | null;
-  /** A run with several signatures counts for each of them. */
+  /** The number of runs that had this failure. A run can count for several failures. */
   readonly failedRuns: number;
   /** The names of the tests that had this failure. */
   readonly tests: readonly string[];

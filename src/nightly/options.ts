@@ -122,7 +122,7 @@ export const jobOptions = inGroup('Kubernetes Job', {
   },
 } as const satisfies OptionTable);
 
-/** Only the command line has this option, because its result is no verdict. */
+/** The API lacks this option, because its functions return verdicts, and a dry run has none. */
 export const dryRunOption = inGroup('Kubernetes Job', {
   dryRun: { name: 'dryRun', type: booleanType, description: "print the Job's manifest, and start nothing" },
 } as const satisfies OptionTable);

@@ -39,7 +39,7 @@ export interface PlanContext {
   readonly onUnavailable: (reason: ChaosError) => void;
   /** Earlier nightly runs, oldest first. */
   readonly pastRuns?: readonly PastNightly[];
-  /** Absent for a Job, whose pods may choose it. */
+  /** The nightly run's seed. Absent for a Kubernetes Job, whose pods may choose the seed later. */
   readonly nightlySeed?: number | undefined;
 }
 
@@ -174,7 +174,10 @@ export async function createTestCase(
   return { ...test, queue, timeLimitMs, planned: plannedSituations(scenarioSpecs(request), workloads) };
 }
 
-/** The workloads that a request leaves open. Throws a UsageError if one conflicts with it. */
+/**
+ * Returns the workloads that a test's runs may use: the requested one, or else all that the system
+ * supports. Throws a UsageError if a workload conflicts with the other options.
+ */
 function openWorkloads(request: RunRequest, example: RunSpec): readonly string[] {
   // A planted bug determines the workload that exposes it.
   if (request.workload !== undefined || example.bug !== null) {
@@ -187,7 +190,7 @@ function openWorkloads(request: RunRequest, example: RunSpec): readonly string[]
   return workloads.map(({ name }) => name);
 }
 
-/** Whether each run of a test draws the options that the user has left open. */
+/** Whether each run of a test randomizes the options that the user has not set. */
 function isSwarm(backend: Backend, fixedSeed: number | undefined): boolean {
   return backend === 'sim' && fixedSeed === undefined;
 }

@@ -1,5 +1,6 @@
-// Orders the runs of a test in containers, where a night has time for only a few dozen. The test's
-// queue has every variant, which is a workload with a scenario, and the least tested goes first.
+// Orders the runs of a nightly test in containers, where there is time for only a few dozen. A
+// variant is a pair of a workload and a scenario. The test's queue lists every variant, the least
+// tested first.
 
 import { type RunRequest, resolveSpec, scenarioPeriodOf } from '../controller/spec/resolve.ts';
 import { maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
@@ -20,17 +21,18 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
   const specs = Array.from({ length: scenarioPeriodOf(request, 'single') }, (_, index) =>
     resolveSpec({ ...request, isSeries: true }, index + 1),
   );
-  // The standard scenario also replaces those that the request rules out.
+  // Remove duplicates: a seed whose scenario the options rule out gets the standard scenario.
   return specs.filter((spec) => spec === specs.find(({ scenario }) => scenario === spec.scenario));
 }
 
 /**
- * Returns every variant once. The next is always the one that adds most to those before it: kinds
- * of fault, a scenario, a workload. So a short night is broad. Among equals, it is the one with the
- * fewest runs in recent nights, so coverage adds up over a week.
+ * Orders all variants greedily. The next variant is the one that covers the most kinds of faults,
+ * scenarios and workloads that the queue still lacks, so that even a short nightly run tests
+ * broadly. Ties go to the variant with the fewest runs in recent nights, so that coverage adds up
+ * over a week.
  *
- * Remaining ties go to the standard scenario, and then to the most specialized, which has least in
- * common with it. The table of scenarios lists those last.
+ * Remaining ties go to the standard scenario, and then to the other scenarios in reverse table
+ * order, because the table ends with those that differ most from the standard one.
  */
 export function buildQueue(
   request: RunRequest,
@@ -57,7 +59,8 @@ export function buildQueue(
       const related = candidates.filter(
         ({ variant }) => variant.workload === workload || variant.scenario === scenario,
       );
-      // A workload that borrows another's client sends the same requests. Its later runs can wait.
+      // Some workloads reuse the client of another workload, and so send the same requests. Once
+      // such a workload is in the queue, its other variants get a lower priority.
       const isRedundant = !(workload in request.system.definition.clients) && covered.has(`workload ${workload}`);
       return {
         candidate,

@@ -1,10 +1,16 @@
+// Counts how often each test, and each of its variants (a workload with a scenario), has run in
+// recent nights. The scheduler starts with those that have run least.
+
 import { ownValue } from '../base/value-checks.ts';
 import type { NightlyTest, PastNightly, RunCounts, VariantName } from './nightly-record.ts';
 
-/** The number of nightly runs that count as recent: a week's. */
+/** The number of nightly runs that count as recent, which is one week. */
 export const recentNightlyCount = 7;
 
-/** Returns `PastNightly.runs`. A run without a verdict counts, or it would always go first. */
+/**
+ * Counts the runs of each test and variant. Runs without a verdict are included, or a test that
+ * never gets a verdict would be scheduled first every night.
+ */
 export function countRuns(tests: readonly NightlyTest[]): Readonly<Record<string, number>> {
   const total = ({ valid, invalid, inconclusive }: RunCounts): number => valid + invalid + inconclusive;
   const entries = tests.flatMap(({ name, counts, variants = [] }) => [

@@ -1,6 +1,8 @@
-// Chooses the system options of a retest. The user's own come from today's configuration, where a
-// bug may have been fixed. The ledger supplies only values that the system could choose itself,
-// because an option can name a program or an image.
+// Chooses the system options (`--option`) for a retest, which repeats a run that failed on an
+// earlier night. Options that the user sets take their values from today's configuration, because
+// the fix may be a change of configuration. The others come from the ledger, the file that records
+// failed runs. That file is untrusted, and an option can name a program or an image. So it may
+// supply only numbers, and values that the system declares or generates.
 
 import { loadRequest } from '../api/run.ts';
 import { UsageError } from '../base/errors.ts';
@@ -16,12 +18,17 @@ import { systemOptionsOf } from './secret-options.ts';
 /** Matches numbers, durations and their ranges, such as `50ms..100ms`. */
 const numeric = /^\d+(\.\d+)?(ms|s)?(\.\.\d+(\.\d+)?(ms|s)?)?$/;
 
-/** A run may have inherited its options from another seed, so several seeds are drawn. */
+/**
+ * How many seeds `isDrawn` tries. One is not enough, because the stored options may have been
+ * generated for a different seed.
+ */
 const drawCount = 200;
 
 /**
- * `stored` must have passed `requireNamedCode`. `configured` names the options that the user had
- * set then, and `tests` are today's for the same system. Throws a UsageError for a foreign value.
+ * Returns the options with which to repeat the failed run `stored`, whose modules the caller must
+ * have checked with `requireNamedCode`. `configured` names the system options that the user had set
+ * in that run, and `tests` are today's tests of the same system. Throws a UsageError if the ledger
+ * supplies a value that is not allowed.
  */
 export async function retestOptions(
   stored: RunOptions,
@@ -38,7 +45,8 @@ export async function retestOptions(
   );
 
   const request = test && { ...(await loadRequest(parseOptions(runOptions, test.options))), backend: test.backend };
-  // No option of the built-in system selects code, and its draws change between versions.
+  // Skip this check for the built-in system. None of its options selects code, and the values that
+  // it generates change between versions.
   for (const [name, value] of module === null ? [] : kept) {
     const declared = definition.options?.[name];
     const isPlain = numeric.test(value) || [redacted, declared?.default, ...(declared?.values ?? [])].includes(value);
@@ -51,7 +59,10 @@ export async function retestOptions(
   return { options, configured: test === undefined ? configured : Object.keys(current) };
 }
 
-/** A test's name changes with its options, so the test of a stored run is found by its settings. */
+/**
+ * Finds the test whose settings are most similar to those of a stored run. Names cannot be
+ * compared, because a test's name changes with its options.
+ */
 function closestTest(stored: RunOptions, tests: readonly TestCase[], system: SystemDefinition): TestCase | undefined {
   const old = systemOptionsOf(stored.option);
   const conflicts = ({ options }: TestCase): number =>

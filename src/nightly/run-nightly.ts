@@ -51,7 +51,7 @@ export async function runNightly(
   context: NightlyContext,
   configured: NightlyOptions = {},
 ): Promise<NightlyResult> {
-  // Its lock is a Unix socket.
+  // A nightly run locks its folder with a Unix socket.
   refuseOnWindows('a nightly run');
   const { options, defaults } = await withholdSecrets(overrides, configured);
   const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...defaults, ...options }));
@@ -64,7 +64,7 @@ export async function runNightly(
     for (const stored of unfinished.manifest.tests.flatMap((test) => [test.options, ...(test.queue ?? [])])) {
       requireNamedCode(stored, [defaults, options, ...(values.tests ?? [])], unfinished.folder);
     }
-    // A missing secret would otherwise fail every batch.
+    // Throw now if the environment lacks a secret option. Otherwise every batch would fail.
     revealOptions(withheldOptionsOf(unfinished.manifest.tests));
   }
   const manifest = unfinished?.manifest ?? (await createManifest({ options, defaults, values }, context));
@@ -123,8 +123,9 @@ function requireSameOptions({ folder, manifest }: StoredNightly, options: Nightl
 }
 
 /**
- * Executes the remaining runs, and resolves to all batches. If one cannot be stored, waits for the
- * runs in progress and then rejects. `onStored` gets all batches so far, after each one.
+ * Executes the remaining runs, and resolves to all batches. If a batch cannot be stored, waits for
+ * the runs in progress and then rejects. After each write, calls `onStored` with all batches so
+ * far.
  */
 export async function executeBatches(
   nightly: StoredNightly,
@@ -168,7 +169,7 @@ export async function executeBatches(
     interrupt,
     execute: (options, timeoutMs) => executeBatch(options, { interrupt, timeoutMs }),
     investigate: (batch) => {
-      // A kill during the shrinking must not lose the failure.
+      // Store a failure before shrinking it, in case this process is killed in the meantime.
       if (batch.invalid > 0) {
         store(batch);
       }

@@ -3,6 +3,10 @@
 //
 // A batch's seeds follow from the nightly run's seed, the test and the batch's number alone. So
 // shards need not talk to each other, and a resumed nightly run continues with the same seeds.
+//
+// Failures from earlier nights add tests. A retest repeats a seed that failed, and is called a
+// regression test once the failure is fixed. A test of further seeds runs the failure's options
+// with new seeds, to gather evidence of a fix.
 
 import { present } from '../base/assert.ts';
 import { seededRandom } from '../base/random.ts';
@@ -15,29 +19,32 @@ import type { Variant } from './queue.ts';
 /** One combination of workload, faults and nodes, with the options of its runs. */
 export interface TestCase extends Omit<NightlyTest, 'counts' | 'variants' | 'recoveryMs' | 'duringFaults' | 'reports'> {
   readonly options: RunOptions;
-  /** How long a run applies load. With a `queue`, it is that of the shortest variant. */
+  /** How long a run applies load. With a `queue`, this is the duration of the shortest variant. */
   readonly timeLimitMs: number;
-  /** The variants of its batches, which repeat after the last. Swarms and retests have none. */
+  /**
+   * The variants (a workload with a scenario) that the batches cycle through. Swarms and retests
+   * have none.
+   */
   readonly queue?: readonly Variant[];
-  /** The first seed of a swarm, if it was chosen for its faults. */
+  /** The first seed of a swarm, if one was chosen so that the first batch covers many faults. */
   readonly firstSeed?: number | undefined;
-  /** The situations that its runs should reach. */
+  /** The workloads, faults and other coverage targets that the test's runs should reach. */
   readonly planned?: readonly Situation[];
   /** The number of its runs in recent nightly runs. */
   readonly recentRuns?: number;
   /** Set if the test is a retest, whose only run repeats this seed of a known failure. */
   readonly seed?: number | undefined;
-  /** Whether it retests a fixed failure. Such tests are skipped once their time is used up. */
+  /** Whether it retests a fixed failure. `regressionShare` limits the time for such tests. */
   readonly isRegressionTest?: boolean;
-  /** The key of the failure in the ledger for which this test was added. */
+  /** The key of the earlier failure for which this test was added, if any. */
   readonly failure?: string;
-  /** The system options of such a test that come from the user, and not from the ledger. */
+  /** If `failure` is set, the names of the system options whose values the user has configured. */
   readonly configured?: readonly string[];
-  /** Set if it tries this many further seeds to prove a fix. It ends if the failure recurs. */
+  /** For a test of further seeds, their number. The test ends early if the failure recurs. */
   readonly furtherSeeds?: number;
   /**
-   * Set if the test is a swarm of exactly this many consecutive seeds, which begin with the nightly
-   * run's.
+   * Set if the test is a swarm of exactly this many consecutive seeds, starting at the nightly
+   * run's seed.
    */
   readonly swarmSize?: number;
 }
@@ -71,7 +78,10 @@ const minSimBatchMs = 5000;
 const clusterOverheadMs = 15_000;
 /** All regression tests together may use this share of the budget. */
 const regressionShare = 0.1;
-/** The first one of each backend may use this share, so that long ones run too. */
+/**
+ * The first regression test of each backend may use this larger share of the budget. Otherwise a
+ * long one would never run.
+ */
 const firstRegressionShare = 1 / 3;
 /**
  * A test is abandoned after this many consecutive runs that had no verdict, for example because the
@@ -86,7 +96,7 @@ export function estimateDurationMs({ test, variant }: Pick<Batch, 'test' | 'vari
 
 interface TestProgress {
   readonly test: TestCase;
-  /** Of `n` shards, this one has every `n`th batch from this index on. */
+  /** With `n` shards, this shard executes every `n`th batch, starting at this index. */
   readonly firstIndex: number;
   /** The duration of each started batch, by index. It is an estimate until the batch ends. */
   readonly durationsMs: Map<number, number>;
@@ -161,7 +171,8 @@ export class BatchScheduler {
     if (signatures.some(({ id }) => progress.test.failure?.endsWith(`: ${id}`))) {
       this.#unfixed.add(progress.test.failure);
     }
-    // The next scenario has other faults, which may well have an effect.
+    // A run whose faults had no effect does not count towards abandoning the test, because the next
+    // scenario has other faults.
     const hasWorked = valid + invalid > 0 || inconclusive.some(({ code }) => code === noEffectCode);
     progress.inconclusiveStreak = hasWorked ? 0 : progress.inconclusiveStreak + 1;
   }
@@ -171,7 +182,10 @@ export class BatchScheduler {
     return present(progress, 'the batch belongs to an unknown test');
   }
 
-  /** Returns a test's next batches, as many as it has variants: a later one may be shorter. */
+  /**
+   * Returns a test's next unstarted batches, as many as it has variants. If the first is too long
+   * for the remaining time, a later one may still fit.
+   */
   #waitingBatches({ test, firstIndex, durationsMs }: TestProgress): readonly Batch[] {
     const batches: Batch[] = [];
     for (let index = firstIndex; batches.length < (test.queue?.length ?? 1); index += this.#shardCount) {
@@ -182,7 +196,7 @@ export class BatchScheduler {
     return batches.filter(({ runs }) => runs > 0);
   }
 
-  /** Returns a batch of a test. It has no runs if the batches before it have them all. */
+  /** Returns a batch of a test. `runs` is not positive if `index` is past the test's last batch. */
   #batchAt(test: TestCase, index: number): Batch {
     const total = test.seed === undefined ? (test.swarmSize ?? test.furtherSeeds ?? this.#runsPerTest) : 1;
     const offset = runsBefore(test, index, total);

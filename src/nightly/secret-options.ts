@@ -1,5 +1,6 @@
-// A nightly run moves its secret options into the environment before it plans. So its manifest, the
-// names of its tests and its Job have only `[redacted]`, and its batches inherit the values.
+// Keeps secret system options, such as passwords, out of a nightly run's files. Before the tests
+// are planned, each value moves to an environment variable, which the runs' subprocesses inherit.
+// The manifest, the test names and the Kubernetes Job contain only `[redacted]`.
 
 import { UsageError } from '../base/errors.ts';
 import { parseOption, parseOptions } from '../base/options.ts';

@@ -1,5 +1,5 @@
-// Turns the batches of a nightly run into its record: counts for each test, failures, and a
-// verdict.
+// Turns the results of a nightly run's batches (groups of runs of one test) into its record: counts
+// for each test, failures, and a verdict.
 //
 // A new, ongoing or regressed failure makes the nightly run invalid. Otherwise it is unknown if a
 // test has no verdict, if no run passed, or if it is incomplete: cut short, unable to run a planned
@@ -56,7 +56,7 @@ export function triage(
   const inconclusive = groupInconclusive(batches);
   const { valid, summary } = verdictOfTests(tests, planned, inconclusive);
 
-  // Valid tests do not make up for what is missing.
+  // Collect the gaps: planned work that was not done. Any gap prevents a valid verdict.
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests, excused.get(test.name)));
   const isSwarm = testCases.some(({ swarmSize }) => swarmSize);
@@ -172,8 +172,9 @@ function summarizeRuns(batches: readonly BatchRecord[]): Pick<NightlyTest, 'coun
 }
 
 /**
- * Whether a test lacks a verdict: most of its runs have none, or most of one workload or scenario,
- * or a run was aborted. One such run may be bad luck, unless runs of the test ended with an error.
+ * Whether a test lacks a verdict. It does if any run was aborted, if most of its runs are
+ * inconclusive, or if most runs of one workload or scenario are. In the last case, a single
+ * inconclusive run is tolerated as bad luck, unless a run of the test ended with an error.
  */
 export function isUnknownTest(
   { name, counts, variants = [] }: NightlyTest,
@@ -191,7 +192,7 @@ export function isUnknownTest(
 
 /**
  * Whether runs were aborted, possibly because of a bug in the tested code, such as an endless loop.
- * Other runs do not make up for them.
+ * One aborted run leaves its test without a verdict, however many others pass.
  */
 function isAbort({ code }: InconclusiveReason): boolean {
   return [
@@ -224,7 +225,7 @@ function groupInconclusive(batches: readonly BatchRecord[]): readonly Inconclusi
   return [...byCode.values()].sort((a, b) => b.runs - a.runs);
 }
 
-/** Returns the verdict that the executed tests have if no failure fails the job. */
+/** Returns the verdict of the executed tests, assuming that all failures are accepted or fixed. */
 function verdictOfTests(
   tests: readonly NightlyTest[],
   planned: readonly TestCase[],
@@ -239,7 +240,8 @@ function verdictOfTests(
   const unknown = counts.inconclusive;
   const others = unknown === 0 ? '' : ` ${plural(unknown, 'other run has', 'other runs have')} no verdict.`;
 
-  // A retest without a verdict only keeps its failure open, unless it was aborted.
+  // Unless a run was aborted, ignore the tests that repeat earlier failures. If such a test has no
+  // verdict, its failure merely stays open.
   const own = tests.filter(({ name }) => planned.some((test) => test.name === name));
   const unknownTests = (inconclusive.some(isAbort) ? tests : own).filter((test) => isUnknownTest(test, inconclusive));
   if (unknownTests.length > 0) {
@@ -281,7 +283,7 @@ function describeGaps({
   return gaps;
 }
 
-/** A swarm must run all its seeds, and check nearly all of them. */
+/** Reports a swarm that did not run all its seeds, or in which too many runs had no verdict. */
 function describeSwarmGap(
   { name, swarmSize }: TestCase,
   tests: readonly NightlyTest[],
@@ -296,7 +298,7 @@ function describeSwarmGap(
   return isChecked ? [] : [`Only ${formatCount(valid + invalid)} of ${plural(swarmSize, 'seed')} were checked.`];
 }
 
-/** Lists what none of a test's batches has checked. */
+/** Returns the warnings that apply to every batch of a test, such as a fault without any effect. */
 function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchRecord[]): readonly string[] {
   // A gap counts only if every batch has it, so the first batch's gaps are the only candidates.
   const [first, ...others] = allBatches.filter(({ test }) => test === name);

@@ -1,4 +1,5 @@
-// Exceptions to the rule that a test has a verdict if most of its runs have one.
+// Handles special cases of runs without a verdict in a nightly run. The general rule, in triage.ts,
+// is that a test has a verdict if most of its runs do.
 
 import { shellQuote } from '../base/escape.ts';
 import { argsOf, parseOptions } from '../base/options.ts';
@@ -9,8 +10,9 @@ import type { Ledger } from './ledger.ts';
 import { maxInconclusiveStreak, type TestCase } from './scheduler.ts';
 
 /**
- * Takes out the runs whose faults had no effect, and counts them for each test. As in a swarm, they
- * are only a warning, unless the user asked for those faults or the test has no checked run.
+ * Removes the runs whose faults had no effect from the inconclusive runs, and counts them per test
+ * in `excused`, which only causes a warning. They stay inconclusive if the user chose the faults,
+ * or if no run of the test has a verdict.
  */
 export function excuseRuns(
   tests: readonly TestCase[],
@@ -32,8 +34,8 @@ export function excuseRuns(
 }
 
 /**
- * Says why the scheduler gave up on a test that had worked, for example because Docker stopped. Its
- * earlier runs do not make up for the rest of the night.
+ * Says why the scheduler gave up on a test that had worked at first, for example because Docker
+ * stopped. The nightly run then cannot be valid, even if the test's earlier runs passed.
  */
 export function describeAbandoned({ name }: TestCase, allBatches: readonly BatchRecord[]): readonly string[] {
   const batches = allBatches.filter(({ test, wasInterrupted }) => test === name && !wasInterrupted);
@@ -44,8 +46,9 @@ export function describeAbandoned({ name }: TestCase, allBatches: readonly Batch
 }
 
 /**
- * Makes a crash at the start an invalid run, if the system has started on an earlier night.
- * Otherwise the mistake may be in its definition.
+ * Counts a crash during startup as an invalid run, if the system has started successfully on an
+ * earlier night. Otherwise the run stays inconclusive, because the user's definition of the system
+ * may be wrong.
  */
 export function blameStartCrashes(batch: BatchRecord, tests: readonly TestCase[], ledger: Ledger): BatchRecord {
   const test = tests.find(({ name }) => name === batch.test);

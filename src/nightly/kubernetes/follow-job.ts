@@ -107,7 +107,7 @@ class JobFollower {
 
   /** Resolves to true if the Job has ended, and all logs have been read. */
   async #poll(): Promise<boolean> {
-    // The Job is read first, so that the list of an ended Job has all its pods.
+    // Read the Job before its pods. If the Job has ended, the list of pods is then complete.
     const job = await this.#kubectl.json<Job>(['get', `job/${this.#name}`]);
     const selector = `--selector=batch.kubernetes.io/controller-uid=${this.#uid}`;
     const { items: pods } = await this.#kubectl.json<{ items: readonly Pod[] }>(['get', 'pods', selector]);
@@ -192,8 +192,8 @@ function isBeingDeleted({ metadata, status }: Pod): boolean {
 }
 
 /**
- * The kubelet removes the container of a pod that it has evicted, and then reports its status as
- * unknown.
+ * Whether a pod's container has exited and left a log. An evicted pod has no log: the kubelet
+ * removes its container, and reports the status as unknown.
  */
 function hasLog({ status }: Pod): boolean {
   const terminated = status.containerStatuses?.[0]?.state.terminated;
@@ -217,7 +217,7 @@ function pendingReason({ status }: Pod): string | undefined {
   return status.conditions?.find(({ type }) => type === 'PodScheduled')?.message;
 }
 
-/** Only an event says why a quota or an admission policy has refused a pod. */
+/** Returns why a quota or an admission policy has refused a pod. Only events record the reason. */
 async function creationError(kubectl: Kubectl, uid: string): Promise<string | undefined> {
   const args = ['get', 'events', `--field-selector=involvedObject.uid=${uid},reason=FailedCreate`];
   return (await kubectl.json<{ items: readonly { message: string }[] }>(args)).items[0]?.message;

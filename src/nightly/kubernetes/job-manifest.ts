@@ -24,8 +24,9 @@ export const shardVariables = {
 export const shardContainer = 'shard';
 
 /**
- * A retry would end in the same way: the verdict is invalid or unknown, the image cannot start
- * raft-chaos, or its usage is bad.
+ * The exit codes after which a pod is not retried, because it would end in the same way: an invalid
+ * or unknown verdict (1, 2), an image that cannot start raft-chaos (126 to 128), or bad usage
+ * (254).
  */
 const finalExitCodes = [1, 2, 126, 127, 128, 254];
 /** The time that a pod gets beyond its budget, to pull the image and to print its results. */
@@ -41,17 +42,17 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input, s
   const container = {
     name: shardContainer,
     image,
-    // A node may have cached an older project under the same tag.
+    // Always pull from a registry, because a node may have cached an older image with the same tag.
     imagePullPolicy: image.includes('/') ? 'Always' : undefined,
-    // With two streams, the log could have a message in the middle of a long line of results.
+    // Merge stderr into stdout. Otherwise a message could land inside a long line of results.
     command: ['sh', '-c', 'exec raft-chaos --config none nightly shard 2>&1'],
     env: [
-      // Kubernetes would expand `$(NAME)` and `$$`.
+      // Escape `$`, because Kubernetes would expand `$(NAME)` and `$$`.
       { name: shardVariables.input, value: JSON.stringify(input).replaceAll('$', '\\u0024') },
       { name: shardVariables.jobId, valueFrom: jobId },
-      // A pod sees all cores of its node.
+      // Start one worker per requested CPU. By default, a pod would use all cores of its node.
       { name: 'RAFT_CHAOS_SIM_WORKERS', valueFrom: { resourceFieldRef: { resource: 'requests.cpu' } } },
-      // Without its key, a pod starts all the same, and ends with an error that names it.
+      // The keys are optional, so that a pod starts even if one is missing, and can report which.
       ...secretKeys.map((key) => ({
         name: key,
         valueFrom: { secretKeyRef: { name: secretName, key, optional: true } },

@@ -80,7 +80,7 @@ export async function prepareSwarmJob(
   const { seeds, runsDir, seed = randomSeed() } = withDefaults(swarmJobOptions, values);
   const { shrink, keep, keepGoing, runsDir: _, ...shared } = options;
 
-  // This folder has no ledger, so a swarm retests nothing.
+  // Use a folder without a record of earlier nightly runs, so that their failures are not retested.
   const nightlyDir = join(runsDir, 'swarms');
   const job = await prepareNightlyJob({ ...shared, tests: [{}], budget: swarmBudget, nightlyDir }, context);
 

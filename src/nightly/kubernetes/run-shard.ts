@@ -15,8 +15,8 @@ import { shardVariables } from './job-manifest.ts';
 import { encodeShard } from './shard-log.ts';
 
 /**
- * The input that all pods of a Job share. Without a seed, each Job that is made from the manifest
- * tests other seeds.
+ * The input that all pods of a Job share. If `seed` is undefined, it is derived from the Job's UID,
+ * so that a reused manifest tests new seeds each time.
  */
 export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeof describeStart> | 'seed' | 'shard'> {
   readonly seed: number | undefined;
@@ -24,8 +24,8 @@ export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeo
 }
 
 /**
- * A deleted pod's log vanishes when it exits. This is the time that `followJob` has to start
- * reading it, within the grace period of 30 s.
+ * How long a pod that is being deleted waits before it exits and its log vanishes. This gives
+ * `followJob` time to start reading the log, within Kubernetes' grace period of 30 s.
  */
 const lingerMs = 10_000;
 
@@ -50,14 +50,14 @@ export async function runShard(context: NightlyContext): Promise<{ status: numbe
     if (batches.every(({ invalid }) => invalid === 0)) {
       throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
     }
-    // The retry may not reach the same seeds within its budget. The exit status of a verdict would
-    // keep Kubernetes from retrying.
+    // Report the failures found so far, because the replacement pod may not reach the same seeds.
+    // Exit with the status of a harness failure, because Kubernetes does not retry after a verdict.
     await sleep(lingerMs);
     return { status: exitStatus.failure, lines: encode({ isFinished: false }) };
   }
 
-  // The exit status covers only this shard. It lacks the other shards' seeds of a swarm, and may
-  // have had no batch at all: neither makes it unknown.
+  // The exit status covers only this shard. So do not require all seeds of a swarm (`swarmSize`),
+  // and treat a shard that had nothing to run as valid.
   const partialTests = tests.map(({ swarmSize: _, ...test }) => test);
   const metadata = { ...manifest, endedAt: new Date().toISOString(), wasInterrupted: false };
   const valid = batches.length === 0 || triage(metadata, partialTests, batches, emptyLedger).valid;

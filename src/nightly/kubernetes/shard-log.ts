@@ -27,7 +27,10 @@ const maxLineBytes = 256 * 2 ** 20;
 const maxFolders = 20;
 const maxExamplesPerFailure = 3;
 
-/** Encodes all batches of a shard, and the folders of as many of its best examples as fit. */
+/**
+ * Encodes a shard's results as log lines. Adds the folders of a few example runs for each failure,
+ * as far as they fit into the log.
+ */
 export function encodeShard(shard: StoredNightly): readonly string[] {
   const { folder, manifest, batches } = shard;
   const lastLine = encodeLine(prefixes.shard, { manifest, batches });

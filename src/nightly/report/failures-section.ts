@@ -6,7 +6,7 @@ import { keyOf } from '../ledger.ts';
 import type { Failure, NightlyRecord, PastNightly } from '../nightly-record.ts';
 import { dateOf, failureFacts, reportOf, reproduceCommand, titleOf } from './format.ts';
 
-/** Renders a table of failures by nights. The last of `nights` is this one. */
+/** Renders a table with a row per failure and a column per night. `nights` ends with `nightly`. */
 export function failuresSection(nightly: NightlyRecord, nights: readonly PastNightly[]): Content {
   const current = currentFailures(nightly);
   const recent = new Set(nights.flatMap(({ failures }) => failures.map(({ key }) => key)));

@@ -1,6 +1,7 @@
-// `raft-chaos nightly issues`: mirrors the ledger in GitHub issues. Each issue begins with a hidden
-// copy of its entries. That copy identifies the issue, shows which states have had their comment,
-// and survives the loss of the ledger.
+// `raft-chaos nightly issues`: keeps GitHub issues in sync with the ledger, the file that tracks
+// failures from night to night. Each issue begins with an HTML comment that holds a copy of its
+// ledger entries. The copy links the issue to its failures, records the last state that was posted
+// for each, and serves as a backup if the ledger is lost.
 
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
@@ -52,13 +53,17 @@ const maxBodyChars = 65_000;
 
 const markerSchema = v.object({ ledger: v.string(), entries: v.array(entrySchema) });
 
-/** Opens, updates and closes issues. `lost` has the failures that only an issue knows of. */
+/**
+ * Opens, updates and closes issues. In the result, `lost` lists the unfixed failures that an issue
+ * records, but that are missing or outdated in the ledger.
+ */
 export async function reportFailures(nightly: NightlyRecord, repository: Repository, origin: Origin) {
   const existing = (await listIssues(repository)).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
   const filed = new Set(existing.flatMap(({ stored }) => stored.map(keyOf)));
 
-  // One bug may fail several workloads, or crash at one line with several messages. A failure that
-  // appears later is never added to an issue.
+  // Failures that first appeared on the same night share an issue if they have the same symptom or
+  // crash location, because one bug may fail several workloads, or crash with several messages. A
+  // failure is never added to an existing issue.
   const unfiled = new Map<string, LedgerEntry[]>();
   for (const failure of nightly.failures.filter((each) => failsJob(each) && !filed.has(keyOf(each)))) {
     const { severity, source, symptom } = failure.signature;
@@ -96,7 +101,10 @@ export async function reportFailures(nightly: NightlyRecord, repository: Reposit
   return { issues, lost, hasUnaccepted: lost.some((entry) => !nightly.accept.some((each) => accepts(each, entry))) };
 }
 
-/** Returns tonight's version of an issue's entry, or that entry itself if the ledger is behind. */
+/**
+ * Updates an entry from an issue with tonight's results. Returns `stored` itself if the ledger has
+ * nothing newer about the failure.
+ */
 function reconcile(stored: LedgerEntry, { failures }: NightlyRecord): LedgerEntry {
   const own = failures.find((failure) => keyOf(failure) === keyOf(stored));
   if (own === undefined || own.lastSeen.startedAt < stored.lastSeen.startedAt) {
@@ -106,14 +114,17 @@ function reconcile(stored: LedgerEntry, { failures }: NightlyRecord): LedgerEntr
   if (stored.state === 'fixed' && !hasRecurred) {
     return stored;
   }
-  // A ledger that was lost takes a known failure for a new one.
+  // If the ledger was lost, it reports a known failure as new. The issue then supplies its history.
   const knownState = hasRecurred ? stateWhenSeen(stored.state) : stored.state;
   const { firstSeen, lastGood, commits } = stored;
   const onset = own.lastGood === null && stored.state !== 'fixed' && { lastGood, commits };
   return { ...own, ...onset, firstSeen, state: own.state === 'new' ? knownState : own.state };
 }
 
-/** An issue that was closed as not planned stays closed, unless it regresses after a fix. */
+/**
+ * Decides whether to close, reopen or only update an issue. An issue that was closed as not planned
+ * stays closed, unless one of its failures returns after a fix.
+ */
 function transition(issue: Issue, entries: LedgerEntry[], changed: LedgerEntry[], { id }: NightlyRecord) {
   if (issue.state === 'open' && entries.every(({ state }) => state === 'fixed')) {
     return { done: 'closed', state: 'closed', state_reason: 'completed' } as const;
@@ -139,7 +150,7 @@ async function listIssues(repository: Repository): Promise<readonly Issue[]> {
   }
 }
 
-/** Reads the hidden entries of an issue. Throws a ChaosError if those of an open one are bad. */
+/** Reads the ledger entries in an issue. Throws a ChaosError if they are corrupt and it is open. */
 function entriesOf({ body, state, html_url, pull_request }: Issue, { ledger }: Origin): readonly LedgerEntry[] {
   const [, data] = /^<!-- raft-chaos: (.*) -->/m.exec(body ?? '') ?? [];
   if (data === undefined || pull_request) {

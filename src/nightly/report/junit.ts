@@ -11,8 +11,8 @@ import { formatRunCounts, reproduceCommand, titleOf } from './format.ts';
 export function renderNightlyJunit(nightly: NightlyRecord): string {
   const { id, startedAt, endedAt, commit, command, tests } = nightly;
   const cases = tests.map((test) => toJunitCase(test, nightly));
-  // All tests that ran may have passed, although others were cut short or could not start.
-  // A failure that did not recur also fails the job until it is fixed.
+  // Add a case for the overall verdict where the tests' cases may not show it. Tests may have been
+  // cut short or never started, or an earlier failure may not yet be proven fixed.
   if (nightly.valid === 'unknown' || (!nightly.valid && cases.every(({ valid }) => valid !== false))) {
     cases.unshift({
       group: 'nightly',
