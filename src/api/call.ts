@@ -19,7 +19,7 @@ export interface CallControls<Event = ApiEvent> {
    * result, and rejects.
    */
   readonly signal?: AbortSignal | undefined;
-  /** If it throws, the call stops and rejects with that error. */
+  /** Receives progress events. If it throws, the call stops and rejects with that error. */
   readonly onProgress?: ((event: Event) => void) | undefined;
 }
 
@@ -58,7 +58,8 @@ export async function callWorker<Task, Event>(call: WorkerCall<Task, Event>): Pr
     }
   };
 
-  // These reasons for a stop take precedence over the task's own result or error.
+  // An error in `onProgress`, or an abort that kills the task, takes precedence over the task's own
+  // result or error.
   const throwStopReason = (): void => {
     if (listenerErrors.length > 0) {
       throw listenerErrors[0];

@@ -45,7 +45,8 @@ export async function runChaos({
 
 /**
  * Replays a run from its folder or its `report.html`, like `raft-chaos replay`. Rejects with a
- * ChaosError if `path` holds no run, or its code is not given.
+ * ChaosError if `path` holds no run, or if the options omit a user-defined system, workload or
+ * nemesis that the run used.
  */
 export async function replay(
   path: string,
@@ -59,8 +60,8 @@ export async function replay(
 }
 
 /**
- * Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError
- * unless it is invalid.
+ * Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError if
+ * the input's verdict is valid or unknown, because there is then no failure to shrink.
  */
 export async function shrink(
   path: string,

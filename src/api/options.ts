@@ -56,8 +56,8 @@ export const runCommandOptions = { ...runOptions, ...inGroup('Runs', seriesOptio
 export type ChaosOptions = InputOf<typeof runCommandOptions>;
 
 /**
- * The code of a stored run. It is loaded only if the user names it, because the run's folder may be
- * untrusted.
+ * The options that name the user-defined modules of a stored run. A module is loaded only if the
+ * user names it again, because the run's folder may be untrusted.
  */
 export const storedCodeOptions = {
   system: { name: 'system', type: codeOptions.system.type, description: "the run's system, if it is user-defined" },

@@ -12,11 +12,11 @@ import { failedResult, type ReportedRunRequest, runAndReport } from './reported-
 import type { RunResult } from './run-result.ts';
 
 interface RepeatTask extends Pick<ReportedRunRequest, 'options' | 'runsDirectory' | 'configured' | 'shrunkFrom'> {
-  /** The run of a swarm whose history must recur. */
+  /** The swarm's result for this run. The repeated run must produce the same history. */
   readonly original?: Pick<SwarmRun, 'valid' | 'summary' | 'historySha256'>;
 }
 
-/** Tracing a run and writing its report take longer than simulating it. */
+/** Extends the timeout, because tracing a run and writing its report take extra time. */
 const storedRunCostFactor = 5;
 
 /**

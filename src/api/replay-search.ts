@@ -1,5 +1,9 @@
-// Any change of the code can shift a simulated run, so that it misses a bug that is still there.
-// So a replay without its failure is followed by the run before shrinking, and by nearby seeds.
+// Decides whether a failure is really fixed. Any change to the tested code can shift the timing of
+// a simulated run, so that its replay misses a bug that is still there. If the replay does not show
+// the failure, more runs are tried: the full-size run from which it was shrunk, if any, and then
+// the same options with the next few seeds.
+//
+// Failures are compared by their signature, which identifies a failure across runs.
 
 import { ChaosError } from '../base/errors.ts';
 import { addToList } from '../base/multimap.ts';
@@ -11,12 +15,12 @@ import { type ReportedRun, type ReportedRunRequest, runAndReport } from './repor
 
 const nearbySeedCount = 8;
 
-/** A replay has looked for the failure in this run. */
+/** One run that was executed to see whether the original failure recurs. */
 export interface ReplayAttempt {
   readonly kind: 'replay' | 'before-shrinking' | 'nearby-seed';
   readonly seed: number;
   readonly outcome: Recurrence;
-  /** These are the ids of the run's signatures. */
+  /** The ids of the signatures of all failures in this run. */
   readonly signatures: readonly string[];
 }
 
@@ -25,7 +29,7 @@ interface Candidate {
   readonly failure: TargetFailure;
 }
 
-/** `run` is null if it could not be executed. */
+/** Compares a run with the original failure. `run` is null if it could not be executed. */
 export function attemptOf(
   kind: ReplayAttempt['kind'],
   { options, failure }: Candidate,
@@ -51,8 +55,8 @@ export interface SearchResult {
 }
 
 /**
- * Continues after the first attempt until the failure recurs. The run of a nearby seed is stored
- * only if it has a signature that no earlier attempt had.
+ * Tries the run before shrinking and then nearby seeds, until the failure recurs. The run of a
+ * nearby seed is stored only if it has a signature that no earlier attempt had.
  */
 export async function searchNearby(
   first: ReplayAttempt,
@@ -71,7 +75,7 @@ export async function searchNearby(
 
   const { simulateRun } = await import('../controller/simulation.ts');
   const base = beforeShrinking ?? replayed;
-  // With another seed, the crash would have another time.
+  // If the failure is a crash, ignore when it happened, because that depends on the seed.
   const failure = { ...base.failure, crashedAt: null };
   for (let offset = 1; offset <= nearbySeedCount && !isOver(); offset++) {
     if (offset === 1) {
@@ -98,8 +102,9 @@ export async function searchNearby(
 }
 
 /**
- * A nearby seed can show the failure, but not its absence, because it may never have had it. Nor
- * can a search that the user has cut short, or a shrunk run if the run before it was tried too.
+ * Combines the attempts into one outcome. Any attempt can prove that the failure recurs. Only one
+ * can show that it is gone: the run before shrinking if that was tried, and otherwise the replay. A
+ * nearby seed that passes proves nothing, because it may have passed with the old code too.
  */
 export function outcomeOf(attempts: readonly ReplayAttempt[], { interrupt }: Context): Recurrence {
   if (attempts.some(({ outcome }) => outcome === 'recurred')) {

@@ -40,9 +40,9 @@ export type ReplayResult = {
   readonly status: number;
   readonly original: string;
   readonly runs: readonly RunResult[];
-  /** This says whether the failure recurred. It is absent unless a simulated run had one. */
+  /** Whether the original failure recurred. Set only when a failed simulation is replayed. */
   readonly outcome?: Recurrence;
-  /** The outcome rests on these runs. */
+  /** The runs from which `outcome` was determined. */
   readonly attempts?: readonly ReplayAttempt[];
 } & Comparison;
 
@@ -82,7 +82,8 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
     context.emit({ type: 'warning', message: warning });
   }
 
-  // The stored path of the larger run's report is untrusted, and relative to another folder.
+  // A shrunk run links to the report of the run that it was shrunk from. Drop that link, because
+  // its path is untrusted, and relative to another folder.
   const shrunkFrom = test.shrunkFrom && { ...test.shrunkFrom, report: null };
   const replays: ReportedRun[] = [];
   do {
@@ -102,7 +103,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const first = attemptOf('replay', replayed, replays[0]!.run);
   let search: SearchResult = { attempts: [first], stored: [] };
   if (divergedRun(original, replays) !== undefined) {
-    // The replay has already reported what it restored.
+    // Loading the code a second time would repeat the messages about the restored environment.
     const quiet = { ...context, emit: () => {} };
     const beforeShrinking = shrunkFrom && {
       options: (await loadStoredCode({ ...test, options: shrunkFrom.options }, values, quiet)).spec,
@@ -122,7 +123,8 @@ function mergeRuns(reported: readonly ReportedRun[], outcome?: Recurrence): Pick
   const runs = reported.map(({ result }) => result);
   const statuses = runs.map(({ status }) => status);
   if (outcome === 'not-recurred') {
-    // A shrunk run often ends too early for a verdict. The run before shrinking then gives it.
+    // Ignore unknown verdicts here. A shrunk run often ends too early to be checked, and the run
+    // before shrinking then decides the status.
     return { status: mergeStatuses(statuses.filter((status) => status !== exitStatus.unknown)), runs };
   }
   return { status: mergeStatuses(outcome === 'unknown' ? [...statuses, exitStatus.unknown] : statuses), runs };
@@ -188,14 +190,14 @@ function summarizeDockerReplays(original: DockerOriginal, replays: readonly Repo
 
 function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod {
   const { test, history } = original;
-  // The program's digest does not cover the files of a system's module.
+  // The recorded build hash does not cover a user-defined system, so assume that it has changed.
   const codeChanged = test.options.system.module !== null || isDifferentBuild(test.versions);
 
   const isHistoryDamaged = typeof history !== 'string';
   return {
     request: {
       command: test.command,
-      // Another history is an error only if the code is the same.
+      // A different history is an error only if the code is the same.
       compare: (run) => (codeChanged ? dumpMismatch(original, run) : historyMismatch(source, original, run)),
     },
     warnings: isHistoryDamaged ? [`${history.message}. The replay uses only test.json`] : [],
@@ -221,7 +223,10 @@ function historyMismatch(
 
 const dumpsSchema = v.fallback(v.record(v.string(), v.object({ project: v.string(), data: v.string() })), {});
 
-/** The databases whose migration command left other data for the replay than for the original. */
+/**
+ * Lists the databases whose initial data differs between the original run and the replay. That data
+ * is a dump, taken after the project's migration command has run.
+ */
 function changedDumps(original: TestRecord, replay: TestRecord) {
   const recorded = v.parse(dumpsSchema, original.cluster['dumps']);
   return Object.entries(v.parse(dumpsSchema, replay.cluster['dumps'])).flatMap(([name, { project, data }]) => {
@@ -230,7 +235,10 @@ function changedDumps(original: TestRecord, replay: TestRecord) {
   });
 }
 
-/** If only the data has changed, a failure that does not recur must not pass for fixed. */
+/**
+ * Returns an error if the replay diverged although only a database's initial data has changed.
+ * Otherwise a failure that does not recur would be mistaken for a fixed one.
+ */
 function dumpMismatch({ test, historySha256 }: SimulatedOriginal, run: StoredRun): ChaosError | null {
   const dump = changedDumps(test, run.test).find(({ isSameProject }) => isSameProject);
   const differs = historySha256 !== null && run.historySha256 !== historySha256;
@@ -243,7 +251,7 @@ function dumpMismatch({ test, historySha256 }: SimulatedOriginal, run: StoredRun
   });
 }
 
-/** Finds a replay that ran to its end with another history, which only changed code allows. */
+/** Finds a replay that ended normally, but with a different history than the original run. */
 function divergedRun({ historySha256 }: SimulatedOriginal, replays: readonly ReportedRun[]): StoredRun | undefined {
   return replays
     .flatMap(({ run }) => run ?? [])

@@ -23,10 +23,14 @@ export interface CheckedRun extends Results {
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
   readonly interrupted: boolean;
-  /** An invalid run has one or more signatures, the most severe first. Other runs have none. */
+  /**
+   * The signatures that identify the run's failures across runs, the most severe first. Empty
+   * unless the run is invalid.
+   */
   readonly signatures: readonly Signature[];
   /**
-   * The step that led to the first finding, as the report shows it. Absent if the traces show none.
+   * Describes the event that caused the first finding, in the words of the report. Absent if the
+   * traces show no cause.
    */
   readonly cause?: string;
   /** The lines with which the terminal and the report sum up the run. */
@@ -45,7 +49,7 @@ export interface FailedRun {
   readonly seed: number;
   readonly valid: 'unknown';
   readonly error: ErrorJson;
-  /** This is empty unless the nodes crashed at their start. */
+  /** Identifies the crash if nodes crashed during startup. Empty otherwise. */
   readonly signatures: readonly Signature[];
 }
 

@@ -34,7 +34,7 @@ export interface SeriesResult {
 
 export type RunsResult = RunResult | SeriesResult | SwarmResult;
 
-/** The settings that depend on who calls, not on the user's options. */
+/** Settings that the command line or a nightly run adds to the user's options. */
 type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'>;
 type Backend = RunSpec['backend'];
 type RunValues = ValuesOf<typeof runCommandOptions>;
@@ -77,12 +77,13 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   }
 
   refuseShrinking(values, seeds, context);
-  // The later runs of a series know what the earlier ones found missing.
+  // The features for fault injection that this machine turns out to lack. The runs of a series
+  // share the list, so that each missing feature costs only one failed start.
   const missing: MissingFeature[] = [];
   const runSeed = async (seed: number): Promise<RunResult> => {
     const spec = resolveSpec(request, seed, missing);
-    // In a series, this line would come before the verdict of the previous run. Each verdict names
-    // its scenario.
+    // Announce the scenario only for a single run. In a series, the message would appear before the
+    // verdict of the previous run, and each verdict names its scenario anyway.
     if (count === 1 && period > 1 && spec.scenario !== undefined) {
       loggerOf(context)(`scenario ${describeScenario(spec.scenario)}. --seeds ${period} runs all scenarios`);
     }
@@ -94,8 +95,9 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
 }
 
 /**
- * If a cluster did not start for lack of a feature that only default faults need, adds it to
- * `missing` and returns the run without them. Otherwise returns null, and the error stands.
+ * Handles a cluster that did not start because this machine lacks a feature that some faults need.
+ * If the user did not ask for those faults, adds the feature to `missing` and returns a spec
+ * without them. Otherwise returns null, and the caller reports the error.
  */
 function planWithout(
   error: ChaosError,
@@ -116,7 +118,7 @@ function planWithout(
   const log = loggerOf(context);
   log(`starting again without ${formatList(leftOut.faults)}: ${found.reason}`);
   if (error.remedy !== undefined) {
-    // A remedy of several lines has commands, which a progress message would wrap.
+    // Omit a multi-line remedy: it contains commands, which line wrapping would break.
     log(`  ${error.remedy.includes('\n') ? 'For instructions, name such a fault with --nemesis.' : error.remedy}`);
   }
   return spec;
@@ -147,7 +149,10 @@ async function chooseBackend(
   return prefersSwarm ? 'sim' : detectBackend(loggerOf(context));
 }
 
-/** Only swarms shrink. `--shrink` is an error, or just a warning if the options allowed a swarm. */
+/**
+ * Rejects `--shrink` for runs that are not a swarm. It only warns if there are several seeds and
+ * Docker was chosen automatically, because the same options start a swarm on another machine.
+ */
 function refuseShrinking({ shrinkMs = 0, backend }: RunValues, seeds: SeedRange, context: Context): void {
   if (shrinkMs === 0) {
     return;

@@ -1,6 +1,7 @@
-// Stored data may be untrusted, so it never chooses a module or a Kubernetes context: the user must
-// name them again. A stored run gets the user's modules from `loadStoredCode`. Stored options, as
-// in a ledger or a manifest, must pass `requireNamedCode` before anything is loaded for them.
+// Keeps stored files from choosing which code is executed. They may come from anyone, so the user
+// must name every module and Kubernetes context again. `loadStoredCode` loads the named modules for
+// a stored run. Options from other files, such as a nightly run's ledger.json or manifest.json,
+// must pass `requireNamedCode` before anything is loaded for them.
 
 import { existsSync, realpathSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
@@ -31,7 +32,7 @@ export function resolveSymlinks(path: string): string {
 
 const guardedOptions = ['system', 'workload', 'nemesis', 'kubernetes'] as const;
 
-/** In these options, an array holds alternatives, as in the tests of a nightly run. */
+/** The options that can select code or a cluster. Each may be an array of alternatives. */
 type GuardedOptions = { readonly [Name in (typeof guardedOptions)[number]]?: unknown };
 
 /**
@@ -78,7 +79,8 @@ export async function loadStoredCode(
   values: ValuesOf<typeof storedCodeOptions>,
   context: Context,
 ): Promise<{ readonly spec: RunSpec; readonly code: PoolCode }> {
-  // A run in Docker records no values, and its module may pass its environment to build tools.
+  // Restore the values of environment variables only for simulations. A Docker run never records
+  // values, and forged ones could reach build tools. `true` only says that a variable was set.
   const environment = Object.fromEntries(
     Object.entries(recorded).filter(([, value]) => stored.backend === 'sim' || value === true),
   );

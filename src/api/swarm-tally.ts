@@ -8,7 +8,7 @@ import type { SwarmRun } from '../search/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
 
 /**
- * A caveat on a swarm's verdict, with the number of runs that it applies to and the seed of one.
+ * A caveat on a swarm's verdict, with the number of affected runs and the lowest of their seeds.
  */
 export interface SwarmWarning {
   readonly sentence: string;
@@ -51,13 +51,16 @@ export interface SwarmCounts {
   readonly coverage: Readonly<Record<string, number>>;
 }
 
-/** Messages with random words never repeat, and would fill the memory of a long swarm. */
+/**
+ * Limits the distinct errors that are kept. Messages with random parts never repeat, and would fill
+ * the memory of a long swarm.
+ */
 const maxErrorGroups = 1000;
 
 /** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
-  /** The kinds of server that the runs used, such as `db: installed`. */
+  /** How dependencies were provided, such as `db: installed` for a locally installed server. */
   readonly servers = new Set<string>();
   readonly situations = new Map<string, SituationCount>();
   readonly passed = new Map<string, PassedRuns>();
@@ -69,7 +72,7 @@ export class SwarmTally {
   #endMs = this.#startMs;
   readonly #statuses: number[] = [];
   readonly #warnings = new Map<string, SwarmWarning>();
-  /** The kinds of faults that took effect in some run, with and without their targets. */
+  /** The kinds of faults that took effect in some run, as both `network` and `network (cache)`. */
   readonly #effectiveFaults = new Set<string>();
   /** The kinds of faults that the user asked for. */
   readonly #namedFaults: ReadonlySet<string>;
@@ -132,11 +135,12 @@ export class SwarmTally {
   }
 
   #addWarnings({ options, warnings = [], faultKinds = {} }: SwarmRun): void {
-    // Warnings that differ only in numbers, as of nodes, lines and times, count as one.
+    // Warnings that differ only in numbers, such as node names or times, are counted together.
     for (const [key, sentence] of new Map(warnings.map((text) => [text.replaceAll(/\w*\d[\w-]*/g, '#'), text]))) {
       this.#countWarning({ sentence }, options.seed, key);
     }
-    // A scenario uses only some of the named faults, so a short swarm may never get to one.
+    // Also warn of faults that the user asked for, but that this run's scenario left out. A short
+    // swarm may never inject them.
     for (const kind of options.scenario === undefined ? [] : this.#namedFaults) {
       if (!(kind in faultKinds)) {
         this.#countWarning({ sentence: `no ${kind} fault took effect`, ineffectiveFault: kind }, options.seed);
@@ -179,8 +183,8 @@ export class SwarmTally {
   }
 
   /**
-   * Explains why the unknown runs determine the swarm's status. Returns null if they are few, and
-   * spread over the workloads.
+   * Explains why the runs with an unknown verdict make the whole swarm unknown. Returns null if
+   * they are few, and have left no workload unchecked.
    */
   unknownReason(): string | null {
     const unknown = this.notValid
@@ -203,9 +207,9 @@ export class SwarmTally {
   }
 
   /**
-   * Whether a run lacks a verdict only because its kinds of fault never affect this system, while
-   * others do. Nodes that do not talk to each other notice no partition, and neither does a
-   * dependency that the workload never uses. That is a warning.
+   * Whether a run lacks a verdict only because its random faults had no effect in any run of the
+   * swarm, while other faults did. For example, nodes that do not talk to each other notice no
+   * partition. Such a run causes a warning, but does not make the swarm unknown.
    */
   #drewIrrelevantFaults({ options, hasPassedChecks, faultKinds = {} }: SwarmRun): boolean {
     const kinds = Object.keys(faultKinds);

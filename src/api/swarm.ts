@@ -1,5 +1,6 @@
 // A swarm as the user sees it: simulate many runs (search/swarm), count their verdicts, store a few
-// of those that are not valid, and shrink one with the most severe signature.
+// of the runs that are not valid, and shrink the most severe failure. Runs are grouped by
+// signature, which identifies a failure across runs.
 
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
@@ -43,22 +44,19 @@ export interface SwarmResult extends SwarmCounts {
   readonly kind: SystemKind;
   readonly firstSeed: number;
   readonly interrupted: boolean;
-  /**
-   * Why the unknown runs make the swarm unknown. Null if they are few, and spread over the
-   * workloads.
-   */
+  /** Why the runs with an unknown verdict make the whole swarm unknown. Null if they do not. */
   readonly unknownReason: string | null;
   /** The seeds of the runs that are unknown only because their faults never affect this system. */
   readonly excusedSeeds: readonly number[];
   readonly warnings: readonly SwarmWarning[];
-  /** The scenarios that `rate` or `timeLimitMs` has turned off, because they set their own. */
+  /** The scenarios that were skipped because the user fixed a rate or time limit that they set. */
   readonly skippedScenarios: readonly string[];
   /** The operations of all runs by outcome, and their errors, the most frequent first. */
   readonly outcomes: OutcomeCounts;
   readonly errors: readonly SwarmError[];
-  /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
+  /** How dependencies were provided, such as `db: installed` for a locally installed server. */
   readonly servers: readonly string[];
-  /** The rare states that the system defines. `coverage` has their counts. */
+  /** The hard-to-reach internal states that the system defines. `coverage` has their counts. */
   readonly rareStates: readonly string[];
   /** The workloads, faults, scenarios, hard cases and rare states that the runs tested. */
   readonly situations: readonly SituationCount[];
@@ -70,8 +68,8 @@ export interface SwarmResult extends SwarmCounts {
 }
 
 /**
- * Each signature has a stored run with a report. More runs are stored up to these limits: in total,
- * and among those with the same signatures.
+ * One run is always stored for each signature. Further runs are stored up to `maxStored` in total,
+ * and up to `maxStoredAlike` with the same signatures.
  */
 const maxStored = 10;
 const maxStoredAlike = 3;
@@ -112,7 +110,8 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
   const status = mergeStatuses([tally.status(interrupted), ...statuses]);
 
-  // Each stored run has moved the link. A shrunk run moves it again, and is then the one shown.
+  // Point `runs/latest` at the run that the output shows, and not at the last one stored. If
+  // shrinking succeeds, it moves the link to the shrunk run.
   const shown = shownRunOf({ status, runs });
   if (shown !== undefined) {
     updateLatest(shown.folder);
@@ -158,7 +157,7 @@ async function shrinkExample(
     return null;
   }
   try {
-    // The stored spec lacks the secrets.
+    // Use the spec in memory, because secret options are redacted in the stored one.
     const spec = notValid.find(({ options }) => options.seed === seed)!.options;
     const { results } = readOriginal(folder);
     const { operations } = readRunHistory(folder);

@@ -15,7 +15,7 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
     case 'run':
       return (await import('./run.ts')).executeRuns(call.options, context);
     case 'batch':
-      // A batch is one of many unattended calls. The traces of its valid runs would fill the disk.
+      // A nightly run executes many batches, so the traces of valid runs would fill the disk.
       return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: true });
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);

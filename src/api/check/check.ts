@@ -72,7 +72,10 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
   }
 }
 
-/** Only a stored run needs the workloads and the rest of the harness, which are slow to load. */
+/**
+ * Imports folder.ts lazily, because it needs the workloads and the rest of the harness, which are
+ * slow to load.
+ */
 async function checkRunFolder(
   path: string,
   values: CheckValues,

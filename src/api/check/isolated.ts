@@ -41,7 +41,8 @@ export async function checkIsolated(path: string, options: CheckOptions, control
 }
 
 async function callCheck(path: string, options: CheckOptions, controls: Controls): Promise<CheckResult> {
-  // A shell passes `<(command)` as a descriptor, which a subprocess does not inherit.
+  // A shell passes `<(command)` as a file descriptor, which a subprocess does not inherit. The
+  // descriptor therefore becomes the subprocess's standard input.
   const fd = /^\/(?:dev|proc\/self)\/fd\/(\d+)$/.exec(path)?.[1];
   const task: ApiCall = { name: 'check', path: fd === undefined ? path : '/dev/stdin', options };
   const result = await callWorker({
@@ -51,7 +52,7 @@ async function callCheck(path: string, options: CheckOptions, controls: Controls
     importWorker: () => import('../worker.ts'),
     usesEnvironment: true,
     stopsGracefully: false,
-    // By default, V8 lets garbage grow to three times the size of what a checker keeps.
+    // Collect garbage sooner. By default, V8 lets it grow to three times the size of the live data.
     subprocess: { execArgv: ['--heap-growing-percent=40'], detectsFullHeap: true, stdinFd: Number(fd ?? 0) },
   });
   return result as CheckResult;
@@ -72,7 +73,10 @@ function describeShortage(cause: string): ErrorJson {
   return { code, message: 'the check needs a larger collection than JavaScript can allocate', remedy };
 }
 
-/** The figures ended with the process, so they are those of an empty history. */
+/**
+ * Builds the result of a check that ran out of memory. Its statistics were lost with the
+ * subprocess, so all counts are zero.
+ */
 function unknownResult(error: ErrorJson): CheckResult {
   return {
     status: exitStatus.unknown,

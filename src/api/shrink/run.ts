@@ -29,7 +29,7 @@ interface RunShrinkRequest {
   readonly pool: SimulationPool;
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** The id of the signature that smaller runs must have. The default is the run's first. */
+  /** The id of the failure signature to preserve. The default is the run's most severe one. */
   readonly signature?: string | undefined;
   /** The path of the run's report, to which the smaller run's report links. */
   readonly report: string;

@@ -46,8 +46,9 @@ export type ShrinkResult = { readonly original: string } & (RunShrinkResult | Hi
 type ShrinkValues = WithDefaults<typeof shrinkOptions> & { readonly signature: string | undefined };
 
 /**
- * Shrinks a stored run, the report of a simulated one, or a history file. Throws a UsageError if it
- * is not invalid. A simulated run keeps the `signature` with this id, by default its first.
+ * Shrinks a stored run, the report of a simulated run, or a history file. Throws a UsageError if
+ * the input shows no failure. If a simulated run has several failures, `signature` is the id of the
+ * failure to preserve. The default is the most severe.
  */
 export async function shrinkPath(
   path: string,
