@@ -8,8 +8,8 @@ import { configFiles, envNameOf, givenTwice } from '../base/options.ts';
 import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
 
 /**
- * The options that a command got from the current folder's own configuration file. Absent if
- * another one, or none, was asked for.
+ * The options that each command got from the default configuration file in the current folder.
+ * There is no entry if `--config` or its environment variable is set.
  */
 export const folderOptions = new WeakMap<Command, Fields>();
 
@@ -47,7 +47,10 @@ export function addConfigHook(program: Command): void {
   });
 }
 
-/** Lets a stored run or command take its redacted options from the configuration file. */
+/**
+ * Exports the configured system options as environment variables. Secret options are redacted in
+ * stored runs and printed commands, which read the real values from these variables.
+ */
 async function offerOptions(configured: unknown): Promise<void> {
   if (!isRecord(configured)) {
     return;
@@ -74,9 +77,9 @@ function fillOption(command: Command, option: Option, configured: unknown): void
 }
 
 /**
- * The top-level options that apply to a command. A stored run names its own system, workload and
- * nemeses, so a command that reads one takes these only if they are the user's code, which the run
- * does not store. A command that reads a history file takes none of the three.
+ * Returns the top-level options that apply to a command. `system`, `workload` and `nemesis` are
+ * special for `check`, `replay` and `shrink`. A stored run already records them, so they apply only
+ * if they supply user-defined code. They never apply to a history file.
  */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
   if (!['check', 'replay', 'shrink'].includes(command)) {
@@ -105,8 +108,8 @@ function isUserCode(value: unknown): boolean {
 }
 
 /**
- * Adds the configuration's options of the system to the `NAME=VALUE` pairs of `--option`, unless
- * those override them.
+ * Merges the configured system options with the `NAME=VALUE` pairs of `--option`, which take
+ * precedence.
  */
 function addPairs(pairs: readonly string[], configured: Fields): readonly string[] {
   const others = Object.entries(configured).filter(

@@ -9,7 +9,7 @@ export function helpText(text: string): () => string {
   return () => `\n${paragraphs.map(wrapParagraph).join('\n\n')}`;
 }
 
-/** For each command, what its examples do, by their arguments. */
+/** The examples of each command, as a map from the arguments to a description. */
 const examples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '': {
     'run --bug lost-ack': 'find a planted bug in the built-in Raft',

@@ -18,8 +18,9 @@ function exit(status: number): never {
  * outcome whatever the tested code does.
  */
 async function executeInSubprocess(): Promise<number> {
-  // The subprocess has its own process group, or it would receive Ctrl-C twice. But on Windows a
-  // detached process has no console, and `kill` ends it at once, so the console delivers Ctrl-C.
+  // Give the subprocess its own process group and forward signals, or it would receive Ctrl-C
+  // twice. On Windows, a detached process has no console, and `kill` ends it at once. So there it
+  // stays attached, and receives Ctrl-C from the console.
   const detached = process.platform !== 'win32';
   const subprocess = new Subprocess({ detached });
   const { child } = subprocess;
@@ -32,8 +33,8 @@ async function executeInSubprocess(): Promise<number> {
     });
   }
 
-  // Ctrl-Z suspends both. When the shell resumes this process, it continues here and resumes the
-  // subprocess.
+  // Ctrl-Z suspends both processes. When the shell resumes this one, the handler continues after
+  // the loop and resumes the subprocess.
   process.on('SIGTSTP', () => {
     if (child.pid === undefined) {
       return;

@@ -15,7 +15,10 @@ import {
 import { type CheckReport, reportJson, reportLines, vacuityWarnings } from './model-report.ts';
 import { Terminal, withInterrupt } from './terminal.ts';
 
-/** The depth limit for an exhaustive search of the Raft model, as in raft-lite. */
+/**
+ * The default depth limit for an exhaustive search of the Raft model. It matches that of raft-lite,
+ * the Raft implementation whose model checker this one is compared with.
+ */
 const defaultRaftDepth = 10;
 
 export type CheckArguments = ModelArguments & SearchArguments & { readonly diagram?: string; readonly json?: boolean };

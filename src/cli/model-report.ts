@@ -37,7 +37,8 @@ export function vacuityWarnings({ result, settings }: CheckReport): string[] {
   const unreached = unreachedProperties(result);
   const warnings = unreached.map((name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`);
 
-  // Users of raft-lite expect this example at its default depth of 10.
+  // raft-lite, another model-checked Raft, finds an example of Log Liveness at its default depth of
+  // 10. Tell users who compare the two why this model needs a deeper search.
   const isTooShallow = unreached.includes('Log Liveness') && (settings.depth ?? Number.POSITIVE_INFINITY) < 14;
   const hint = 'Log Liveness needs --depth 14 by default, as disk syncs are steps; or use --compat raft-lite';
   return isTooShallow ? [...warnings, hint] : warnings;

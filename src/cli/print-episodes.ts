@@ -1,12 +1,15 @@
+// Prints the episodes of a run as they end. An episode is one fault or hard case, together with the
+// cluster's reaction to it.
+
 import { formatElapsed, plural } from '../base/format.ts';
 import { formatWait } from '../checker/episodes.ts';
 import type { EndedEpisode } from '../controller/episode-feed.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Of more episodes than this at once, as in a dense simulation, only the worst few are printed. */
+/** If more episodes than this arrive at once, only those with the longest outages are printed. */
 const maxEpisodes = 40;
 const worstEpisodes = 5;
-/** After so many episodes of one kind in a row, the rest of the row shares a line. */
+/** After this many consecutive episodes of one kind, further ones are summarized together. */
 const maxRepeats = 3;
 
 const indent = ' '.repeat(10);
@@ -14,7 +17,7 @@ const indent = ' '.repeat(10);
 /** Prints each fault or hard case of a run, and below it what the cluster did. */
 export class EpisodePrinter {
   readonly #terminal: Pick<Terminal, 'logClauses'>;
-  /** These are the latest episodes, which are all of one kind. */
+  /** The current streak of consecutive episodes of the same kind. */
   #row: EndedEpisode[] = [];
 
   constructor(terminal: Pick<Terminal, 'logClauses'>) {

@@ -14,8 +14,8 @@ import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 
 /**
- * Returns a function that prints progress events. A run is printed once another one follows it,
- * because the last one belongs to the command's result. With `json`, nothing goes to standard
+ * Returns a function that prints progress events. A run's verdict is held back until the next run
+ * begins, because the command prints the last verdict itself. With `json`, nothing goes to standard
  * output.
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
@@ -41,7 +41,8 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         return terminal.printError(event.error);
       case 'phase':
         printEnded();
-        // A swarm repeats some of its runs only to store them.
+        // In a swarm, phase events come from reruns that only store a result, so they are not
+        // logged.
         if (event.phase !== phase && !isSwarm) {
           announcePhase(terminal, event);
         }
@@ -90,7 +91,7 @@ function printRunError(terminal: Terminal, run: RunResult): void {
 
 type PhaseEvent = Extract<ProgressEvent, { type: 'phase' }>;
 
-/** The phases after the load are brief, and appear only in the status line. */
+/** Logs the start of the cluster and of the load. Other phases appear only in the status line. */
 function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirectory }: PhaseEvent): void {
   if (phase === 'starting the cluster' && backend === 'docker') {
     const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellQuote(runsDirectory)}`;
@@ -101,18 +102,22 @@ function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirecto
   }
 }
 
-/** Such as `running 12 of 30 s: 950 ok, 3 failed, 1 unknown`, followed by the active fault. */
+/**
+ * Formats the status line, such as `running 12 of 30 s: 950 ok, 3 failed, 1 unknown`, followed by
+ * the active fault.
+ */
 export function describeStatus(event: PhaseEvent): string {
   const { phase, counts, fault, lastError, waitingFor } = event;
   const elapsedS = Math.round(event.elapsedMs / 1000);
   const limitS = event.timeLimitMs / 1000;
-  // The clock starts before the load, and a scenario may take longer than the limit.
+  // Omit the time limit once it is exceeded. That can happen because the clock starts before the
+  // load, and because a scenario may extend the run.
   const time = phase === 'running' && elapsedS <= limitS ? `${elapsedS} of ${limitS} s` : `${elapsedS} s`;
   if (waitingFor !== '') {
     return `${phase} ${time}: waiting for ${waitingFor}`;
   }
-  // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives
-  // up.
+  // Show the last error until an operation succeeds. It usually reveals a mistake in the client,
+  // long before the run gives up.
   const outcomes = counts.ok > 0 ? describeOutcomes(counts) : lastError;
   const status = outcomes === '' ? `${phase} ${time}` : `${phase} ${time}: ${outcomes}`;
   return fault === '' ? status : `${status}; now: ${fault}`;

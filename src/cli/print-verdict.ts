@@ -20,7 +20,7 @@ import type { RunDigest } from '../report/digest.ts';
 import { markSimulated } from '../report/format.ts';
 import type { Terminal } from './terminal.ts';
 
-/** A fact below the checks, such as `['outage', 'from 3 s to 8 s']`. */
+/** A labelled line of output, such as `['outage', 'from 3 s to 8 s']`. */
 export type Note = readonly [label: string, text: string];
 
 /** How many faults, outages and line numbers are printed. The report has all of them. */
@@ -40,13 +40,13 @@ export function printVerbatim(terminal: Terminal, label: string, text: string): 
   terminal.print(`${labelOf(label)}${text}`);
 }
 
-/** Every output ends with this line. */
+/** Prints the report's path, relative to the current folder if it is inside that folder. */
 export function printReportPath(terminal: Terminal, report: string): void {
   const path = relative(process.cwd(), report);
   printVerbatim(terminal, 'report', path.startsWith('..') ? report : path);
 }
 
-/** The text after the verdict's word. */
+/** Returns the headline that follows VALID, INVALID or UNKNOWN. */
 export function headlineOf({ valid, findings, checkers, summary }: Results): string {
   if (valid !== true) {
     return findings[0]?.title ?? summary;
@@ -71,7 +71,7 @@ export function printResults(terminal: Terminal, results: Results): void {
   printNotes(terminal, [...describeStats(results.stats), ...describeCircumstances(results)]);
 }
 
-/** Prints the verdict of a run. It is brief, because each fault has had a line of its own. */
+/** Prints the verdict of a run. It is brief, because the faults were printed as they happened. */
 export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const { valid, digest, outages, servers = [] } = run;
   terminal.printVerdict(valid, markSimulated(valid === true ? digest.activity : headlineOf(run), run.backend));
@@ -90,7 +90,7 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
   ]);
 }
 
-/** `cause` is the step that led to the verdict, which an unknown one may have too. */
+/** Prints the findings, preceded by the `cause` of an invalid or unknown verdict, if any. */
 function printFindings(terminal: Terminal, results: Results, cause?: string): void {
   if (cause !== undefined) {
     printNotes(terminal, [['cause', cause]]);
@@ -172,7 +172,7 @@ function describeExample({ kind, sentence, lines = [] }: Anomaly): string {
   return `${kind}: ${sentence} See ${noun} ${numbers}.`;
 }
 
-/** The time tells apart the repetitions of a fault. */
+/** Describes a fault with its start time, which distinguishes repetitions of the same fault. */
 function describeFault({ nemesis, description, startTime }: FaultRecord): string {
   return `${nemesis} ${description} at ${formatElapsed(startTime)}`;
 }

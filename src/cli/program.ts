@@ -153,8 +153,8 @@ function wouldAccept(command: Command, errorCode: string, problem: string, args:
 }
 
 /**
- * Returns the equivalent of a command line of raft-lite, such as `-m check -d 10`, or null if it is
- * not one.
+ * Translates a command line of raft-lite (another Raft implementation with a model checker), such
+ * as `-m check -d 10`, to the equivalent here. Returns null for any other arguments.
  */
 function translateRaftLite(args: readonly string[]): string[] | null {
   const flags = { '--mode': '-m', '-d': '--depth', '-s': '--nodes', '--server-count': '--nodes', '-n': '--network' };
@@ -178,7 +178,7 @@ export function reportError(args: readonly string[], thrown: unknown): number {
   if (!isFromParser) {
     terminal.printError(errorToJson(error));
   } else if (thrown.code !== 'commander.help') {
-    // That code means that no command was given, and the help has been printed instead.
+    // `commander.help` needs no message: no command was given, and the help has been printed.
     terminal.log(errorToJson(error).message);
   }
   if (args.includes('--json')) {

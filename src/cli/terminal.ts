@@ -94,8 +94,9 @@ export class Terminal {
   }
 
   /**
-   * Prints a progress message after a label, and breaks it between its clauses where it can. In a
-   * log, it postpones the next status line, which only shows that the program is alive.
+   * Prints a progress message after a label, and wraps it at semicolons where possible. If the
+   * output is not a terminal, this postpones the next periodic status line, whose only purpose is
+   * to show that the program is alive.
    */
   logClauses(label: string, text: string): void {
     const width = terminalWidth(process.stderr) - label.length;

@@ -48,10 +48,16 @@ export function configure(command: Command, exit: Exit): void {
     });
 }
 
-/** A file of this share of the heap, usually 1 MB, cannot fill it. Searches limit themselves. */
+/**
+ * A file up to this fraction of the heap limit, usually 1 MB, is too small to exhaust the heap. The
+ * checkers' searches have their own limits.
+ */
 const smallFileShare = 1 / 4000;
 
-/** Checks a small file in this process, which is quicker than to start another. */
+/**
+ * Checks a small file in this process, which is faster. Anything else gets a subprocess, so that
+ * running out of memory can be reported.
+ */
 async function check(path: string, options: CheckOptions, emit: (event: ApiEvent) => void): Promise<CheckResult> {
   const input = statSync(path, { throwIfNoEntry: false });
   const maxBytes = smallFileShare * getHeapStatistics().heap_size_limit;

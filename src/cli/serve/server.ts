@@ -41,8 +41,8 @@ export function serveRuns(port: number, directories: Directories): Promise<Loopb
 }
 
 async function respond(pathname: string, directories: Directories): Promise<LoopbackResponse> {
-  // The index carries its own policy for styles. This one only prevents other pages from embedding
-  // it.
+  // The index page embeds its own content security policy for styles. This header only prevents
+  // other pages from framing it.
   if (pathname === '/') {
     return { status: 200, type: htmlType, body: renderIndex(directories), policy: "frame-ancestors 'none'" };
   }
@@ -56,7 +56,10 @@ async function respond(pathname: string, directories: Directories): Promise<Loop
   return { status: 200, type, body: await readBody(directories[root], path), policy: sandboxPolicy };
 }
 
-/** A live report has the URL of the stored one, so that it turns into that when it reloads. */
+/**
+ * Returns a stored file. If a run has no report.html yet, renders a live report at the same URL, so
+ * that a reload shows the final report once it exists.
+ */
 async function readBody(directory: string, path: string): Promise<LoopbackResponse['body']> {
   const file = resolveFile(directory, path);
   if (file !== null) {
