@@ -42,23 +42,26 @@ export async function withPool<Value>(
 /**
  * The V8 flags of a process that simulates runs.
  *
- * @public For scripts/mutants, whose import from dist/ knip cannot follow.
+ * @public Tells knip, the linter for unused exports, that scripts/mutants imports this from dist/.
  */
 export const workerFlags = [
   // Simulations allocate many short-lived objects. A larger young generation reduces garbage
   // collection overhead.
   '--max-semi-space-size=22',
-  // Node.js 20 spends a third of a short swarm in the optimizing compiler, so it must wait for
-  // hotter code. Later versions refuse this flag.
+  // Optimize only hotter code, because Node.js 20 otherwise spends a third of a short swarm in the
+  // optimizing compiler. Later versions refuse this flag.
   ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
   ...process.execArgv.filter((flag) => /^--(max|cpu-prof|single-threaded-gc)/.test(flag)),
 ];
 
 /**
  * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run
- * fails. Threads would share a fatal error of V8. Inline definitions cannot be sent to other
- * processes, so their runs execute in this one, one at a time. A process is slow until V8 has
- * optimized its code, so a command uses one pool for all its kinds of tasks.
+ * fails. With worker threads, a fatal V8 error would end all runs.
+ *
+ * A system, workload or nemesis that is given inline, as an object, cannot be sent to another
+ * process. Its runs execute in this process, one at a time.
+ *
+ * A process is slow until V8 has optimized its code, so a command uses one pool for all its tasks.
  */
 export class SimulationPool {
   readonly size: number;

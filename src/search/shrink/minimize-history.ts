@@ -2,8 +2,7 @@
 //
 // A removal can create an anomaly: without `write 1`, a correct `read → 1` returns a value that was
 // never written. So a removal is accepted only if the chosen anomaly is still reported, with the
-// same explanation and the same operations, and no new anomaly appears. Results describe only the
-// first few anomalies of a kind, so the others are compared by the operations that mark them.
+// same explanation and the same operations, and no new anomaly appears.
 
 import { setImmediate } from 'node:timers/promises';
 import { UsageError } from '../../base/errors.ts';
@@ -125,7 +124,10 @@ class HistoryMinimizer {
   }
 }
 
-/** A removal can make a history malformed, as when `events` are left without their `watch`. */
+/**
+ * Checks a history, or returns null if a removal has made it malformed, as when `events` operations
+ * are left without their `watch`.
+ */
 function checkUnlessRefused(check: CheckHistory, history: readonly Operation[]): Results | null {
   try {
     return check(history);
@@ -137,7 +139,11 @@ function checkUnlessRefused(check: CheckHistory, history: readonly Operation[]):
   }
 }
 
-/** Whether some operation marks more anomalies of a partly listed kind than it did in `full`. */
+/**
+ * Whether a removal has created an anomaly that the results do not list. Checkers list only the
+ * first few anomalies of a kind, but record a mark for each: the index of an operation that shows
+ * it. An anomaly is new if an operation has more marks than in the results of the `full` history.
+ */
 function hasNewUnlisted(results: Results, originals: readonly Operation[], full: Results): boolean {
   const kinds = Object.values(results.checkers).flatMap(({ unlisted = {} }) => Object.keys(unlisted));
   return kinds.some((kind) => {

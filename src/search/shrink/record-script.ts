@@ -18,7 +18,7 @@ import { detectionTimeMs, type TargetFailure } from './trial.ts';
 interface FailedRun {
   readonly options: RunSpec;
   readonly results: Results;
-  /** The id of the signature to keep. The default is the run's first. */
+  /** The id of the failure signature to preserve. The default is the run's most severe one. */
   readonly signature?: string | undefined;
   /** The history, formatted by `formatOperation`. */
   readonly lines: readonly string[];
@@ -37,10 +37,7 @@ interface FailedScript {
   readonly sentence: string;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
-  /**
-   * The times of the operations that sent the first value that the failure's description names, in
-   * nanoseconds.
-   */
+  /** When the suspects were invoked, in nanoseconds. See `findSuspects`. */
   readonly suspectTimesNs: readonly number[];
 }
 
@@ -84,7 +81,7 @@ export default async function recordScript(
 
   const ending = options.script?.ending ?? fullEnding;
   const loadStartNs = lastEvent(history, 'first-operations')?.time ?? 0;
-  // The load outlasts the time limit if it had too few successes by then.
+  // The load may have continued past the time limit, if too few operations had succeeded by then.
   const loadEndNs = history.find((operation) => isEvent(operation, 'recovery'))?.time ?? 0;
   const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>
     requests.map((operation) => ({ ...operation, atNs: operation.atNs + loadStartNs }));
@@ -105,8 +102,9 @@ export default async function recordScript(
 }
 
 /**
- * Searches the description, because a final check cites no operations, but its rows usually quote a
- * request's key.
+ * Returns the invocation times of the suspects: the operations that sent the first value that the
+ * failure's description mentions. The text is searched because a user's check of the final state
+ * cites no operations, but usually quotes database rows that contain a request's key.
  */
 function findSuspects(sentence: string, history: readonly Operation[]): readonly number[] {
   const invocations = clientPairs(history).map(({ invocation }) => invocation);

@@ -21,7 +21,8 @@ export interface ScriptedRun extends RunSpec {
 export function toScriptedRun(options: RunSpec, script: Script): ScriptedRun {
   const { faults, operations } = script;
   const clientCount = operations.reduce((max, { client }) => Math.max(max, client), 0) + 1;
-  // Read-only clients stay so, because the closing phase chooses its operations as any run does.
+  // Preserve the split between ordinary and read-only clients. The closing phase is not scripted,
+  // and would otherwise let read-only clients write.
   const concurrency = options.readers === 0 ? clientCount : Math.min(clientCount, options.concurrency);
   return {
     ...options,
@@ -178,7 +179,7 @@ export function withFewerClients(run: ScriptedRun): readonly ScriptedRun[] {
   return counts.filter((count) => count < run.concurrency).map((count) => withClients(run, count));
 }
 
-/** Deals the operations of the run's clients out to `count` clients. */
+/** Redistributes the operations of the run's clients among `count` clients. */
 function withClients(run: ScriptedRun, count: number): ScriptedRun {
   const activeClients = [...new Set(run.script.operations.map(({ client }) => client))].sort((a, b) => a - b);
   const operations = run.script.operations.map((operation) => ({
@@ -215,7 +216,7 @@ export function withLessIdleTime(run: ScriptedRun): readonly ScriptedRun[] {
   );
 }
 
-/** This many final reads are each tried as the only one. */
+/** `withFewerReads` considers only this many of the final reads. */
 const maxSingleReads = 20;
 
 /** Variants of a run with no final read, or with a single one. */

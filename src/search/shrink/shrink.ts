@@ -7,7 +7,7 @@
 //    A candidate that still fails replaces the smallest run. Repeat until none does.
 //
 // Any change shifts the timing of all later events, so a candidate may miss the failure by chance.
-// Each is therefore tried with several seeds: the cheaper it is, the more.
+// Each candidate is therefore tried with several seeds, and cheap candidates get more seeds.
 
 import { createHash } from 'node:crypto';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -43,8 +43,8 @@ export interface ShrinkRequest {
   /** The failure that smaller runs must reproduce. */
   readonly failure: TargetFailure;
   /**
-   * The times of the operations that sent the first value that the failure's description names, in
-   * nanoseconds.
+   * When the suspects were invoked, in nanoseconds. The suspects are the operations that sent a
+   * value that the failure's description mentions.
    */
   readonly suspectTimesNs?: readonly number[];
   readonly pool: SimulationPool;
@@ -66,8 +66,8 @@ export interface ShrinkOutcome {
 }
 
 /**
- * Unless `shouldStop` ends the search, the result does not depend on the number or speed of the
- * pool's processes.
+ * Searches for the smallest run with the same failure. Unless `shouldStop` ends the search, the
+ * result does not depend on the number or speed of the pool's processes.
  */
 export function shrinkScript(request: ShrinkRequest): Promise<ShrinkOutcome> {
   return new Shrinker(request).run();
@@ -122,8 +122,8 @@ const minimalBudget = 0;
 /** With this many faults, shrinking begins with a quick pass over them. */
 const manyFaults = 8;
 /**
- * How often the suspected operations get `minSeeds` new seeds. A fault that resets a fifth of the
- * responses misses them in most runs.
+ * How many rounds `#trySuspects` makes, each with `minSeeds` new seeds. One is too few: a fault
+ * that hits only a fifth of the responses misses the suspects in most runs.
  */
 const suspectRounds = 3;
 
@@ -168,7 +168,7 @@ class Shrinker {
     }
 
     this.#skipConfirmation = true;
-    // Most of a dense run's faults are unrelated to its failure. They go most easily now, while the
+    // If a run has many faults, most are unrelated to its failure. Remove them first, while the
     // load is still heavy enough for the failure to survive a change of timing.
     if ((this.#smallest?.run.script.faults.length ?? 0) >= manyFaults) {
       await this.#reduceAndConfirm(() => this.#reduceFaults(minimalBudget));
@@ -236,8 +236,8 @@ class Shrinker {
   }
 
   /**
-   * Tries runs with little more than the operations that the failure names. A large program allows
-   * only a few dozen runs in the whole budget, which is too few for a blind search.
+   * Tries runs that consist of little more than the suspects. A large program is so slow to
+   * simulate that there is time for only a few dozen runs, which is too few for a blind search.
    */
   async #trySuspects(): Promise<boolean> {
     const { withoutEmptyCalls: run, suspectTimesNs = [] } = this.#request;

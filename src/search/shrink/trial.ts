@@ -11,7 +11,10 @@ import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import type { SimulationPool } from '../pool.ts';
 
-/** A smaller run must have the same signature, and show it by the same kind of anomaly. */
+/**
+ * The failure that a smaller run must reproduce: the id of its signature, which identifies it
+ * across runs, and the kind of anomaly.
+ */
 export interface TargetFailure {
   readonly signature: string;
   readonly kind: string;

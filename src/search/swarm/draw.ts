@@ -1,7 +1,7 @@
 // Chooses the options of one run in a swarm, from its seed alone. The seed's scenario decides the
-// faults and the load. What it and the user leave open is random, so each run gets a different mix
-// of sizes, latencies and timeouts (swarm testing; Groce et al., 2012). Each option is drawn from
-// its own stream, so specifying one does not shift the others.
+// faults and the load. Options that neither the scenario nor the user sets are random, so each run
+// gets a different mix of sizes, latencies and timeouts (swarm testing; Groce et al., 2012). Each
+// option is drawn from its own random stream, so specifying one does not change the others.
 
 import { UsageError } from '../../base/errors.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
@@ -19,6 +19,10 @@ import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
 
+/**
+ * The cluster sizes for dense scenarios, which inject faults in rapid succession. In both lists,
+ * repeating a size makes it more likely.
+ */
 const denseNodeCounts = [3, 3, 3, 3, 3, 4, 5];
 const usualNodeCounts = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
 
@@ -52,7 +56,10 @@ function leavesScheduleOpen({ nemeses }: RunRequest): boolean {
   return nemeses === undefined || (nemeses.length > 0 && nemeses.every(isSchedulable));
 }
 
-/** If no size works, throws the error of the largest, which is least likely to be about size. */
+/**
+ * Returns the spec for the first cluster size that the options allow. If there is none, throws the
+ * error for the largest size, which is least likely to be a complaint about too few nodes.
+ */
 function firstFeasible(nodeCounts: readonly number[], draw: (nodeCount: number) => RunSpec): RunSpec {
   for (const nodeCount of nodeCounts) {
     try {
@@ -95,7 +102,8 @@ function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, rand
   });
   const perNode = random.fork('concurrency').pick(ordersMessages(workload.name) ? [1, 2, 4, 20] : [1, 2, 4]);
 
-  // The user's options override the fields before them. The later fields already respect them.
+  // `...request` lets the user's options override the random ones above it. The fields below it
+  // were computed from the user's options.
   const drawn: RunRequest = {
     workload: { module: null, definition: workload, options: {} },
     concurrency: { perNode },
@@ -116,7 +124,10 @@ function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, rand
   return { ...(request.nemeses === undefined ? spec : resolveSpec({ ...drawn, nemeses }, seed)), scenario };
 }
 
-/** A fault that the system claims to survive must not be skipped silently. */
+/**
+ * Throws a UsageError if the system claims to survive a fault that a swarm cannot generate. That
+ * fault would otherwise be skipped silently.
+ */
 function requireRandomFaults({ system, options, given: { nemeses } }: ScenarioContext): void {
   const survives = listedFaults(system, options) ?? [];
   const unsupported = survives.filter((fault) => getNemesisKind(parseNemesis(fault).name).randomOptions === undefined);
@@ -128,8 +139,9 @@ function requireRandomFaults({ system, options, given: { nemeses } }: ScenarioCo
 }
 
 /**
- * Most runs get a workload for which a client was written. One that borrows the client, as
- * `session-guarantees` does with that of `register`, checks less or calls fewer of its methods.
+ * Picks a random workload, and favours those with a client of their own. A workload that borrows
+ * another's client, as `session-guarantees` borrows the `register` client, checks less or calls
+ * fewer of the client's methods.
  */
 function drawWorkload(random: Random, system: SystemDefinition): string {
   const mayBorrow = random.fork('borrowed client').integer(1, 4) === 1;

@@ -1,15 +1,20 @@
+// Measures what a run has covered, for the summaries of swarms and nightly runs.
+
 import type { Results } from '../../checker/verdict.ts';
 
 export const situationKinds = ['workload', 'fault', 'scenario', 'hard-case', 'rare-state'] as const;
 
-/** Something that a run can test. */
+/**
+ * A coverage target: a workload, a kind of fault, a scenario, a hard case, or a rare internal state
+ * that the system reports.
+ */
 export interface Situation {
   readonly kind: (typeof situationKinds)[number];
   readonly name: string;
 }
 
 export interface SituationCount extends Situation {
-  /** The number of runs that reached it and have a verdict. Zero if runs only tried to. */
+  /** The number of runs that reached the situation and have a verdict. It may be zero. */
   readonly runs: number;
 }
 
@@ -35,7 +40,7 @@ export function situationsOf(run: RunFacts): readonly SituationCount[] {
     ...hardCases.map(({ name, reached }) => count('hard-case', name, reached)),
     ...rareStates.map((name) => count('rare-state', name)),
   ];
-  // A map keeps the last entry for each key.
+  // Sort successful attempts last, because the map keeps the last entry for each situation.
   attempts.sort((a, b) => a.runs - b.runs);
   return [...new Map(attempts.map((attempt) => [situationKey(attempt), attempt])).values()];
 }

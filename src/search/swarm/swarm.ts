@@ -31,8 +31,8 @@ export interface SwarmRequest {
 }
 
 /**
- * The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults
- * leave too little to check in a few runs.
+ * The share of a swarm's runs that may have an unknown verdict without making the swarm unknown. A
+ * few are expected, because random faults sometimes leave too few operations to check.
  */
 export const maxUnknownRatio = 0.1;
 
@@ -99,7 +99,7 @@ class Swarm {
     }
   }
 
-  /** If the two histories differ, the simulation is nondeterministic, and the run has failed. */
+  /** Executes a run twice, and reports a harness failure if the two histories differ. */
   async #executeTwice(options: RunSpec): Promise<SwarmRun> {
     const { onVerified, interrupt } = this.#request;
     const run = await this.#execute({ options });

@@ -40,16 +40,19 @@ export interface SwarmRun {
   readonly summary: string;
   /** Warnings about this run's verdict, excluding those that depend on the swarm's other runs. */
   readonly warnings?: readonly string[];
-  /** The kinds of faults that were injected, and whether one of each took effect. */
+  /** For each kind of fault that was injected, whether it took effect at least once. */
   readonly faultKinds?: Readonly<Record<string, boolean>>;
   /** Whether operations succeeded under load, and every check passed, except perhaps `sanity`. */
   readonly hasPassedChecks?: boolean;
-  /** Absent if the harness failed. */
+  /** The number of operations with each outcome. Absent if the harness failed. */
   readonly outcomes?: OutcomeCounts;
   readonly errors?: readonly ErrorGroup[];
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
-  /** Only an invalid run or a crash at startup has signatures. The most severe is first. */
+  /**
+   * The signatures that identify the run's failures across runs, the most severe first. Empty
+   * unless the run is invalid or a node crashed at startup.
+   */
   readonly signatures: readonly Signature[];
   /** The hash of the run's history. Empty if the harness failed. */
   readonly historySha256: string;
@@ -61,17 +64,18 @@ export interface SwarmRun {
   readonly virtualNs: number;
   readonly eventCount: number;
   readonly reachedStates: readonly string[];
-  /** Absent if the harness failed. */
+  /** The workload, faults and other targets that the run covered. Absent if the harness failed. */
   readonly situations?: readonly SituationCount[];
   readonly operations?: readonly Operation[] | undefined;
 }
 
-/** Executes one run of a swarm. Rejects if it has neither a verdict nor a signature. */
+/** Executes one run of a swarm. Rejects on any error other than a node's crash at startup. */
 export default async function executeSwarmTask(task: SwarmTask, definitions: Definitions): Promise<SwarmRun> {
   try {
     return await simulateAndSummarize(task, definitions);
   } catch (error) {
-    // An error would lose its signatures on the way to the main process.
+    // Return a startup crash as a result, because an error loses its signatures when it is sent to
+    // the main process.
     if (error instanceof StartupCrashError) {
       return runOfError(task.options, error);
     }
