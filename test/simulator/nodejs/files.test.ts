@@ -30,7 +30,7 @@ const operations: readonly (readonly [name: string, ...given: fc.Arbitrary<unkno
   ['writeFile', path, text],
   ['writeFile', path, text, fc.record({ flag: fc.constantFrom('w', 'wx', 'a', 'r+') })],
   ['appendFile', path, text],
-  ['readFile', path, fc.constantFrom('utf8', 'hex', null)],
+  ['readFile', path, fc.constantFrom<unknown>('utf8', 'hex', null, { encoding: null })],
   ['mkdir', path, recursive],
   ['mkdir', path, recursive],
   ['readdir', path, fc.record({ withFileTypes: fc.boolean(), recursive: fc.boolean() })],

@@ -25,9 +25,12 @@ export function createCryptoModule(simProcess: SimProcess): SimCrypto {
 
 function createRandomFunctions(simProcess: SimProcess) {
   const { random } = simProcess;
-  const fill = <View extends NodeJS.ArrayBufferView>(view: View, offset = 0, size = view.byteLength - offset): View => {
-    const bytes = new Uint8Array(view.buffer, view.byteOffset + offset, size);
-    for (let index = 0; index < size; index++) {
+  // As in Node.js, `offset` and `size` count elements, not bytes.
+  const fill = <View extends NodeJS.ArrayBufferView>(view: View, offset = 0, size?: number): View => {
+    const width = 'BYTES_PER_ELEMENT' in view ? view.BYTES_PER_ELEMENT : 1;
+    const byteCount = size === undefined ? view.byteLength - offset * width : size * width;
+    const bytes = new Uint8Array(view.buffer, view.byteOffset + offset * width, byteCount);
+    for (let index = 0; index < byteCount; index++) {
       bytes[index] = random.integer(0, 255);
     }
     return view;

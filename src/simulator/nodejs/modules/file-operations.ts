@@ -208,7 +208,7 @@ function* readFile(paths: PathResolver, file: unknown, options?: TextOptions): F
     } while (chunk.length === chunkBytes);
     return Buffer.concat(chunks);
   });
-  return encoding === undefined || encoding === 'buffer' ? content : content.toString(encodingOf(encoding));
+  return !encoding || encoding === 'buffer' ? content : content.toString(encodingOf(encoding));
 }
 
 /** Creates `writeFile` or `appendFile`. */

@@ -57,6 +57,7 @@ export async function encrypts() {
   crypto.randomInt(5, (error, value) => say('integer', Boolean(error), value < 5));
   crypto.randomFill(new Uint32Array(2), (error, values) => say('fill', error, values.length));
   say('random', 'returns first', crypto.randomUUID().length, crypto.randomInt(3, 4), crypto.randomBytes(3).length);
+  say('filled elements', [...crypto.randomFillSync(new Uint32Array(4), 1, 2)].map(Boolean));
   const derive = promisify(crypto.scrypt);
   say('scrypt', (await derive('password', 'salt', 8)).toString('hex'));
   say('hkdf', Buffer.from(await promisify(crypto.hkdf)('sha256', 'key', 'salt', 'info', 8)).toString('hex'));
