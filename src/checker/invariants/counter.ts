@@ -118,7 +118,7 @@ function strictVerdict(reads: readonly Success[], { acknowledgedCount }: Additio
   if (acknowledgedCount === 0) {
     return ['unknown', 'no operation on the counter succeeded'];
   }
-  const added = `${plural(acknowledgedCount, 'addition')} were acknowledged`;
+  const added = `${plural(acknowledgedCount, 'addition')} ${acknowledgedCount === 1 ? 'was' : 'were'} acknowledged`;
   return [true, `the counter was never read, so no bound was violated; ${added}`];
 }
 
