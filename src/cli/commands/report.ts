@@ -11,6 +11,7 @@ import {
   runFiles,
   writeRunJson,
 } from '../../controller/store/run-folder.ts';
+import { readCrashOrigins, readServerErrors } from '../../controller/store/stored-logs.ts';
 import { writeReport } from '../../report/write-report.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -37,7 +38,12 @@ async function regenerateReport(
 
   // A run has no stored verdict if the harness died before checking it.
   const stored = readResults(folder);
-  const results = stored ?? checkRun(test.options, operations);
+  const results =
+    stored ??
+    checkRun(test.options, operations, {
+      crashOrigins: readCrashOrigins(folder),
+      serverErrors: readServerErrors(folder),
+    });
   if (stored === null) {
     writeRunJson(folder, runFiles.results, results);
   }
