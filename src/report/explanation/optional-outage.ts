@@ -96,7 +96,10 @@ function describeCorrelation(
 ): string | null {
   const failed = new Set(failures.map(({ completion }) => completion));
   const hasFailed = ({ completion }: Request): boolean => failed.has(completion);
+  // A request that waited until the dependency was back did not succeed without it.
+  const healingNs = Math.min(...outages.map(({ fault }) => fault?.stopTime ?? Infinity));
   const during = requests
+    .filter((request) => hasFailed(request) || request.endNs < healingNs)
     .filter((request) => outages.every((outage) => overlap(outage, request)))
     .sort((a, b) => a.beginNs - b.beginNs);
   const third = Math.ceil(during.length / 3);

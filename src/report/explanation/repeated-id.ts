@@ -21,7 +21,7 @@ interface Restart extends Period {
   readonly reason: string;
 }
 
-/** Returns the step in which a node repeats an id, or null unless a restart explains that. */
+/** Returns a step for the restart that explains a repeated id, or null if none does. */
 export function repeatedIdStep(
   { kind, details, operations }: Anomaly,
   history: readonly Operation[],
@@ -62,7 +62,9 @@ export function repeatedIdStep(
     return null;
   }
   const text = describeRepeat(original, repeat, restarts);
-  return { timeNs: repeat.endNs, kind: 'event', nodes: [node], text, priority: 1, isCited: true, isViolation: true };
+  const { beginNs, nodes } = restarts[0]!;
+  const timeNs = Math.max(beginNs, original.endNs);
+  return { timeNs, kind: 'event', nodes, text, priority: 1, isCited: true, isViolation: true };
 }
 
 /** Maps each request that repeats an id to the last one that had returned that id. */
@@ -102,12 +104,12 @@ function restartsOf(history: readonly Operation[]): Restart[] {
   return [...faults, ...crashes, ...finalRestarts];
 }
 
-function describeRepeat(original: Request, { node, completion }: Request, restarts: readonly Restart[]): string {
+function describeRepeat(original: Request, { node, completion, endNs }: Request, restarts: readonly Restart[]): string {
   const restarted = formatList([...new Set(restarts.flatMap(({ nodes }) => nodes))]);
-  const reasons = restarts.map(({ reason, beginNs }) => `${reason} at ${formatElapsed(beginNs)}`).join('; ');
+  const reasons = restarts.map(({ reason }) => reason).join('; ');
   return [
-    `The record of used ids does not survive the restart of ${restarted} (${reasons})`,
+    `${original.node} returns id ${displayValue(completion.value)} at ${formatElapsed(original.endNs)}, and ${node} returns it again at ${formatElapsed(endNs)}, as its first id after a restart`,
     'No id repeats without a restart in between',
-    `${original.node} returned id ${displayValue(completion.value)} at ${formatElapsed(original.endNs)}, and ${node} returns it again as its first id after the restart`,
+    `The record of used ids does not survive the restart of ${restarted} (${reasons})`,
   ].join('. ');
 }

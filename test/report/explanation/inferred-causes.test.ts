@@ -45,7 +45,7 @@ describe('the cause of a repeated id', () => {
   const nemesis = 'kill:nodes=n1:at=1:for=0.2';
 
   it('is the restart of a node that counts in memory', async () => {
-    expect(await causeOf('duplicated', '++count', { nemesis })).toMatch(/restart of n1 \(fault F1, kill.* id 1 /);
+    expect(await causeOf('duplicated', '++count', { nemesis })).toMatch(/id 1 .* restart of n1 \(fault F1, kill/);
   });
 
   it.each<[string, string, ChaosOptions, RegExp]>([
@@ -78,6 +78,8 @@ describe('the cause of a failed request while an optional dependency is away', (
   it.each<[string, ChaosOptions, RegExp]>([
     ['unexplained-error', outage('kill'), /fails without .* store is down .*server.cjs:5/],
     ['unexplained-timeout', outage('partition'), /waits for .* store is unreachable .*server.cjs:5/],
+    // The last third of the requests wait until the store is back, and then succeed.
+    ['unexplained-timeout', { nemesis: 'pause:nodes=store:at=1:for=16', opTimeout: '6s', timeLimit: '20s' }, /waits/],
     ['unexplained-error', { ...outage('kill'), seeds: 2 }, /fails without .* store is down/],
   ])('is found for an %s with %j', slow, async (kind, options, cause) => {
     expect(await causeOf(kind, needsStore, options)).toMatch(cause);
