@@ -3,6 +3,7 @@
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
 import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
+import { faultTitle } from '../checker/health/faults.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
 import type { RunsResult, SeriesResult } from './run.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
@@ -125,7 +126,7 @@ function describeRun(run: CheckedRun | null): readonly string[] {
     return [];
   }
   const active = (run.findings[0]?.faults ?? []).flatMap((index) => run.faults[index] ?? []);
-  const names = active.filter(({ effective }) => effective).map((fault) => `${fault.nemesis} ${fault.description}`);
+  const names = active.filter(({ effective }) => effective).map(faultTitle);
   const faults = names.length === 0 ? [] : [`Active faults: ${[...new Set(names)].join('; ')}`];
   const cause = run.cause === undefined ? [] : [`Cause: ${run.cause}`];
   return [...cause, ...faults, `Report: ${run.report}`, withPasteableCommands(`Reproduce: ${run.command}`)];

@@ -31,7 +31,7 @@ describe('runChaos', () => {
       expect(result.report).toContain(join(runs, 'raft-broadcast'));
       expect(error.stack).toMatch(/^ChaosError: .*?\n +at [^\n]*run-chaos\.test\.ts/s);
       const skewed = await run(runs, { nemesis, bug: 'snapshot-reads', timeLimit: '5s' });
-      expect(thrownBy(() => skewed.assertValid()).message).toMatch(/^Active faults: partition n\d \| n\d n\d/m);
+      expect(thrownBy(() => skewed.assertValid()).message).toMatch(/^Active faults: (isolate|cut off) .*n\d/m);
     });
   });
 

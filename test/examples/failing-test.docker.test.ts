@@ -30,7 +30,7 @@ it.runIf(await needsDocker())('a failing vitest test of Redis reports the lost w
     const { status, output } = await runVitest(project);
     const lines = [
       String.raw`ChaosError: [\d,]+ of [\d,]+ acknowledged writes (was|were) lost\. Key "k\d+": Element \d+ (was acknowledged|had been read) .*`,
-      String.raw`(Cause: .*\n)?Active faults: partition n1 \| n2 n3 n4 n5`,
+      String.raw`(Cause: .*\n)?Active faults: (isolate|cut off) .*n1.*`,
       String.raw`Report: ${project}/runs/.*/report\.html`,
       'Reproduce: .*',
       String.raw` . examples/vitest/redis\.test\.ts:\d+:\d+`,

@@ -158,7 +158,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
     ...shared,
     name: `snapshot-${place}-tail`,
     needs: restartsSender ? ['kill'] : [],
-    title: `an old leader rejoins; the latest snapshot ends ${place} its uncommitted entries`,
+    title: `an old leader rejoins, and the snapshot ends ${place} its uncommitted entries`,
     play: async (context) => {
       const { leader, followers, initial, watch, load } = context;
       if (initial.snapshotIndex === undefined || initial.lastIndex === undefined) {
