@@ -159,7 +159,8 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
 
     it('is on the first screen with the cause, the fault and the lanes, and stays in view', async () => {
       await page.setViewportSize({ width, height: width < 640 ? 844 : 720 });
-      for (const selector of ['.finding h2', '.cause', '.finding .swatch', '#lanes']) {
+      const lanes = width < 640 ? '#lanes .lane:first-child' : '#lanes';
+      for (const selector of ['.finding h2', '.cause', '.finding .swatch', '#timeline', lanes]) {
         expect(await isOnScreen(selector), selector).toBe(true);
       }
       await page.click('#sections >> text=Reproduce');
@@ -168,7 +169,6 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     });
 
     it('moves to a fault in the charts and lanes, survives a reload, and goes back', async () => {
-      await page.click('#faults > details > summary');
       await page.click('#F2 a');
       await expect.poll(selection).toMatchObject({ item: 'F2' });
       const { at, from, to } = selection();
@@ -182,10 +182,11 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     });
 
     it('draws a fault at the same place in the timeline and in its node’s lane, at any zoom', async () => {
+      ({ page, errors } = await open('oneWay', width, scheme));
       for (const button of ['text=Whole run', '[data-zoom="0.5"]']) {
         await page.click(button);
-        const above = await boxOf(page, 'rect.fault.c1');
-        const below = await boxOf(page, 'rect.hit.c1');
+        const above = await boxOf(page, 'rect.fault');
+        const below = await boxOf(page, 'rect.hit');
         expect(Math.abs(above.x - below.x)).toBeLessThan(1.5);
         expect(Math.abs(above.width - below.width)).toBeLessThan(1.5);
       }
