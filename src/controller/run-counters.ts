@@ -1,6 +1,6 @@
 import { extractFaults, faultTitle } from '../checker/health/faults.ts';
 import { faultEventOf } from '../history/fault-events.ts';
-import { type NewOperation, type Operation } from '../history/operation.ts';
+import type { NewOperation, Operation } from '../history/operation.ts';
 import { DamageMonitor } from './monitors/damage-monitor.ts';
 
 export interface OperationCounts {
