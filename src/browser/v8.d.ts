@@ -1,6 +1,6 @@
 /**
- * The pages share types with modules that mention this extension of V8, which only Node's typings
- * declare.
+ * Declares V8's `Error.stackTraceLimit`. Browser code is compiled without Node's typings, but
+ * imports types from modules that use this property.
  */
 interface ErrorConstructor {
   stackTraceLimit: number;

@@ -23,7 +23,10 @@ const kindDescriptions: Readonly<Record<string, string>> = {
   internal: 'a transaction did not see what it had itself read or written before',
 };
 
-/** The kinds of the log checker. Other checkers use some of these names in another sense. */
+/**
+ * Explanations of the anomaly kinds that the checkers of ordered logs report. Other checkers use
+ * some of these names in another sense.
+ */
 const logDescriptions: Readonly<Record<string, string>> = {
   phantom: 'a reader got an entry that nobody had written, or that it had not asked for',
   'failed-but-delivered': 'a reader got an entry although its write had definitely failed',

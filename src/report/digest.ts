@@ -1,5 +1,8 @@
-// The few lines with which both the terminal and the report sum up a run. `results.json` has the
-// full reason of every check.
+// Builds the *digest* of a run: the few lines with which both the terminal and the report sum it
+// up. `results.json` has the full reason of every check.
+//
+// A *hard case* is a scripted sequence of faults that aims at one difficult situation, and is
+// *reached* if that situation came about. An *episode* is a hard case or a single fault.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
@@ -31,7 +34,10 @@ import type { RunData } from './input.ts';
 export interface RunDigest {
   /** Such as `7 of 7 hard cases reached, 2 other faults, 11 elections, slowest failover 0.7 s`. */
   readonly activity: string;
-  /** A line for each guarantee. The health checks that passed share the last one. */
+  /**
+   * One line for each guarantee. The last line combines the general checks that passed, such as
+   * those for crashes and progress.
+   */
   readonly checks: readonly {
     readonly outcome: boolean | 'unknown' | 'untested';
     readonly name: string;
@@ -65,7 +71,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     errors: describeErrors(results.errors, test.options.system.kind),
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     missedCases: describeMissedCases(results),
-    // A script has few faults by design.
+    // A scripted run, such as a shrunk one, has few faults by design, so its gaps are not listed.
     notTested:
       test.options.script === null
         ? [...untestedSituations(run, missed), ...kinds.map((kind) => `${kind} faults`), ...unlistedGap]
@@ -74,7 +80,10 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
   };
 }
 
-/** Counts episodes, as the lines above it do: the faults within a hard case are not counted. */
+/**
+ * Sums up the faults and the cluster's reactions. A hard case counts once, and the faults within it
+ * are not counted, so that the numbers match the printed list of episodes.
+ */
 function describeActivity({ results: { faults, hardCases = [] }, operations }: RunData, episodes: readonly Episode[]) {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
@@ -107,7 +116,10 @@ function describeFaults(faults: Results['faults'], prefix: string): string {
   return plural(faults.length, `${prefix || `${kind} `}fault`) + note;
 }
 
-/** The checks of a run's health, with their words in the shared line. Some go without saying. */
+/**
+ * Maps each general check to its name in the combined `health` line. A check that maps to null is
+ * not mentioned if it passes.
+ */
 const healthChecks: ReadonlyMap<string, string | null> = new Map([
   ['protocol', 'Raft invariants'],
   ['crashes', 'crashes'],
@@ -122,14 +134,15 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
 ]);
 
 function checkLines({ test, results, operations }: RunData): CheckLine[] {
-  // `status` shows too little to speak of Raft's invariants, so that check says itself what it saw.
+  // If only the nodes' `status` was checked, "Raft invariants" would claim too much. The `protocol`
+  // check then gets a line of its own, which says what it saw.
   const seesOnlyStatus = !test.options.watched && checkedTraces(operations) === undefined;
   const lines: CheckLine[] = [];
   const passed: string[] = [];
   for (const [name, check] of Object.entries(results.checkers)) {
     const outcome = checkOutcome(check);
     const word = name === 'protocol' && seesOnlyStatus ? undefined : healthChecks.get(name);
-    // The line on what was not tested says so.
+    // An untested `progress` check is listed in `notTested` instead.
     if (outcome === 'untested' && name === 'progress') {
       continue;
     }
@@ -149,15 +162,19 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
   return passed.length === 0 ? lines : [...lines, health];
 }
 
-/** The other anomalies of the total-order checker violate the order itself. */
+/**
+ * Maps anomaly kinds of the total-order checker to the guarantee that they violate. All other kinds
+ * violate the total order itself.
+ */
 const violatedGuarantees: ReadonlyMap<string, string> = new Map([
   ['stale-read', 'linearizability'],
   ['not-converged', 'convergence'],
 ]);
 
 /**
- * One checker proves three guarantees. If one is violated, another still holds only if the order is
- * intact and every node's log was read to its end.
+ * Splits the result of the total-order checker into three guarantees: total order, linearizability
+ * and convergence. If one is violated, the others are shown as passed only if the order is intact
+ * and every node's log was read to its end.
  */
 function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
   const { valid, reason, anomalies, unlisted = {}, stats = {} } = check;
@@ -198,7 +215,10 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[])
   ];
 }
 
-/** Counts the reads sent to a leader that a fault still held after its successor was elected. */
+/**
+ * Counts the reads sent to a deposed leader: a node that was leader when a fault hit it, and was
+ * replaced while that fault was still active.
+ */
 function countDeposedReads(operations: readonly Operation[]): number {
   const heldLeaders = new Map<unknown, { readonly node: unknown; isDeposed: boolean }>();
   let count = 0;
@@ -221,7 +241,10 @@ function countDeposedReads(operations: readonly Operation[]): number {
   return count;
 }
 
-/** Gives the reason of each case's last whole attempt. Cases with the same reason share a line. */
+/**
+ * Says why each unreached hard case was missed. It quotes the last attempt, preferring attempts
+ * that did not run out of time. Cases with the same reason share a line.
+ */
 function describeMissedCases({ hardCases = [] }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
   const attempts = new Map<string, HardCaseRecord>();
@@ -277,10 +300,14 @@ export function untestedFaults(spec: RunSpec, results: Results): readonly string
     .map(({ name }) => name);
 }
 
-/** Suggests the default faults, or else more seeds. Neither exceeds what a system survives. */
+/**
+ * Returns a command that tests more than this run did, by using the default faults or more seeds.
+ * It names no faults, because the system may not be meant to survive them.
+ */
 function nextCommand({ options, command }: RunData['test'], untestedKinds: readonly string[]): string {
   const { system, workload, backend, scenario } = options;
-  // The spec also has defaults and the scenario's choices, which other seeds must be free to vary.
+  // Copy flags from the run's command, not from its spec. The spec also has defaults and the
+  // scenario's choices, which other seeds must be free to vary.
   const words = shellSplit(command);
   const keep = (flag: string) => words.includes(flag) && `${flag} ${shellQuote(words[words.indexOf(flag) + 1] ?? '')}`;
   const parts = [
@@ -298,7 +325,7 @@ function nextCommand({ options, command }: RunData['test'], untestedKinds: reado
 
 const maxNamedGaps = 4;
 
-/** Names the first few gaps, and the command. */
+/** Names the first few things that were not tested, and the command that tests more. */
 export function describeNotTested({ notTested, nextCommand }: Pick<RunDigest, 'notTested' | 'nextCommand'>): string {
   const rest = notTested.length > maxNamedGaps ? [`and ${plural(notTested.length - maxNamedGaps, 'other gap')}`] : [];
   return `${[...notTested.slice(0, maxNamedGaps), ...rest].join(', ')}; try \`${nextCommand}\``;

@@ -23,7 +23,9 @@ export function formatTime(ns: number | undefined): string {
   return ns === undefined ? '–' : `${(ns / 1e9).toFixed(3)} s`;
 }
 
-/** Formats the time of an operation. That of a user's file is quoted as it is written there. */
+/**
+ * Formats the time of an operation. A time from an imported history is quoted as the file has it.
+ */
 export function formatTimeOf(operation: Operation | null): string {
   return String(operation?.fileTime ?? formatTime(operation?.time));
 }
@@ -93,12 +95,18 @@ function previewDeliveries(value: DeliveriesValue, maxLength: number): string {
   return `${summary}: ${samples[0]}, ${samples[1]}, … ${samples[2]}`;
 }
 
-/** A run may have fallen back to the simulator, and must not be taken for one in containers. */
+/**
+ * Adds `(simulated)` to the headline of a simulated run. A run may have fallen back to the
+ * simulator, and must not be mistaken for a run in containers.
+ */
 export function markSimulated(headline: string, backend: 'docker' | 'sim'): string {
   return backend === 'sim' ? `${headline} (simulated)` : headline;
 }
 
-/** Adds the purpose of a signature to its id, which alone means little to a new user. */
+/**
+ * Formats the id of a failure's signature with a note on its purpose, since the id alone means
+ * little to a new user.
+ */
 export function describeSignature(id: string): string {
   return `${id} (identifies this failure across runs)`;
 }

@@ -79,7 +79,7 @@ export interface ReportInput extends RunData {
    */
   readonly explanations: readonly Explanation[];
   readonly output: NodeOutput;
-  /** The steps that the diagram shows at other moments. */
+  /** The steps that the sequence diagram shows when no anomaly's explanation is selected. */
   readonly runSteps: RunSteps;
   /** The files to link to. Null if the page will not be stored in the run's folder. */
   readonly files: readonly RunFile[] | null;

@@ -6,7 +6,7 @@ export interface JunitSuite {
   /** The time at which the tests started, in ISO 8601 format. */
   readonly startedAt: string;
   readonly seconds: number;
-  /** Those that are null are omitted. */
+  /** Properties whose value is null are omitted. */
   readonly properties: Readonly<Record<string, string | null>>;
   readonly cases: readonly JunitCase[];
 }

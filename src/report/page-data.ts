@@ -12,7 +12,10 @@ const outcomeWords = new Map([
   ['info', 'unknown'],
 ]);
 
-/** The word that people see for a type of completion, as in the terminal. Others are unchanged. */
+/**
+ * Returns the word that users see for a completion type: `failed` for `fail`, and `unknown` for
+ * `info`. Other types keep their names.
+ */
 export function outcomeWord(type: string): string {
   return outcomeWords.get(type) ?? type;
 }
@@ -74,13 +77,18 @@ export interface FaultBand {
 
 type During<Facts> = readonly (Readonly<Facts> & { readonly from: number; readonly to: number })[];
 
-/** The data of the graph beside the lanes. Times are in seconds since the start of the run. */
+/**
+ * The data of the graph that shows which nodes can reach each other. Times are in seconds since the
+ * start of the run.
+ */
 export interface NetworkData {
   readonly nodes: readonly string[];
   readonly links: readonly (readonly [string, string])[];
   readonly leaders: During<{ node: string }>;
   readonly episodes: During<{ title: string; outcome: string }>;
-  /** `cut` has links as `FROM TO`, and the other lists have nodes. */
+  /**
+   * `cut` lists links, such as `n1 n2` for the link from n1 to n2. The other two list node names.
+   */
   readonly faults: During<Record<'cut' | 'degraded' | 'stopped', readonly string[]>>;
 }
 

@@ -79,7 +79,7 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
   const usesTraces = files?.some(({ path }) => path.endsWith('/trace.jsonl')) ?? true;
   const diagram = await readDiagram(folder, run, { usesTraces });
 
-  // A node whose trace has no roles gets those that it reported to status requests.
+  // If a node's trace has no roles, use the roles from its responses to status requests.
   const traceOffsetsNs: { [node: string]: number } = { ...run.test.traceOffsetsNs };
   for (const [node, trace] of observedRoles(run.operations, run.operations.at(-1)?.time ?? 0)) {
     if (traces.get(node)?.roles.length) {

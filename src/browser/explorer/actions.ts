@@ -41,7 +41,7 @@ export function drawActions(
   lifelines: readonly string[],
   onSelect: (action: ActionSummary) => void,
 ): void {
-  // Actions without a node come first, and within a node those without a kind.
+  // Actions that belong to no node come first. Within a node, actions without a kind come first.
   const nodeRank = ({ lifeline }: ActionSummary): number => lifeline ?? -1;
   const kindRank = ({ kind }: ActionSummary): number => (kind === null ? -1 : kinds.indexOf(kind));
   const sorted = actions.toSorted((a, b) => nodeRank(a) - nodeRank(b) || kindRank(a) - kindRank(b));

@@ -1,6 +1,8 @@
+// The script of the report on an imported history that has no timestamps.
+
 import { enableCopying } from '../clipboard.ts';
 import { enableRows } from '../report/rows.ts';
 
-// A history without timestamps has no timeline and no charts.
+// Without timestamps there is no timeline and no chart, so only these controls are needed.
 enableCopying();
 enableRows();

@@ -25,7 +25,10 @@ const clientLifeline = 0;
 /** The lifeline of a name that is not a node's. It lies outside the visible area. */
 const noLifeline = -1;
 
-/** A column is as wide as the longest name, but together they take at most a share of the box. */
+/**
+ * A column is as wide as the longest node name, but all columns together take at most `maxShare` of
+ * the diagram's width.
+ */
 const columnSize = { minPx: 54, charPx: 8, paddingPx: 12, maxShare: 0.45 };
 
 /**
@@ -96,7 +99,7 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   lines.innerHTML = svg.text;
 }
 
-/** The kinds of steps that have a mark of their own. */
+/** These kinds of steps have a special symbol on the lifeline. All others share one symbol. */
 const markKinds: Partial<Record<ExplanationStep['kind'], DiagramStep['kind']>> = { crash: 'crash', start: 'recover' };
 
 /** Converts the step at `index` to an arrow, or else to a mark on its nodes' lifelines. */

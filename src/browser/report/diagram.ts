@@ -1,8 +1,10 @@
 // The sequence diagram of a run's report: decides which steps to show for the selected moment, and
 // lets the user move the time cursor through them. diagram-drawing.ts draws them.
 //
-// A view is a list of steps: the explanation of one anomaly, or the whole run with or without its
-// routine and repeated steps. Only one page of the view is drawn at a time.
+// A *view* is a list of steps: either the explanation of one anomaly, or the steps of the whole
+// run, optionally with routine ones such as heartbeats. At most `pageSize` steps are drawn at a
+// time. An explanation's `item` is its anomaly's id, such as `A1`, and its `cause` is the index of
+// the step that caused the anomaly.
 
 import { formatSeconds } from '../../base/format.ts';
 import { type DiagramData, isRoutine, type ShownExplanation } from '../../report/explanation/diagram-data.ts';
@@ -35,7 +37,7 @@ class Diagram {
   readonly #importantSteps: readonly ExplanationStep[];
   readonly #resizes = new ResizeObserver(() => requestAnimationFrame(() => drawArrows(this.#box, this.#drawing)));
   #explanation: ShownExplanation | undefined;
-  /** The steps of the current view, of which those from `#pageStart` on are drawn. */
+  /** All steps of the current view. Drawing begins at the index `#pageStart`. */
   #steps: readonly ExplanationStep[] = [];
   #pageStart = 0;
   #drawing: Drawing = { nodes: [], steps: [], down: [], cause: noStep };
@@ -82,7 +84,9 @@ class Diagram {
   }
 
   /**
-   * An explanation opens at its cause, or else at its end. The whole run keeps the current time.
+   * Moves the cursor when the user picks a view. For an explanation, it moves to the cause, or to
+   * the last step if no cause is known. For the view of the whole run, it stays at the current
+   * step.
    */
   #onViewChosen(): void {
     const chosen = this.#data.explanations.find(({ item }) => item === this.#viewMenu.value);
@@ -91,6 +95,7 @@ class Diagram {
   }
 
   show(selection: Selection): void {
+    // Routine steps are hidden by default only if the traces show elections, which explain the run.
     const routine = urlParameters().get('routine');
     this.#routineCheckbox.checked = routine === null ? !this.#data.tracesRoles : routine === '1';
     const explanation = this.#explanationFor(selection);
@@ -104,7 +109,8 @@ class Diagram {
     const defaultSeconds = explanation ? null : 0;
     const seconds = selection.at ?? selection.range?.[0] ?? defaultSeconds;
 
-    // Stay on the current step if it has the cursor's time, because others may have that time too.
+    // Stay on the current step if it has the cursor's time, because other steps may have that time
+    // too.
     const cause = explanation?.cause ?? noStep;
     const currentStep = steps[this.#currentIndex];
     if (isNewView || currentStep === undefined || currentStep.timeNs / 1e9 !== seconds) {
@@ -167,7 +173,10 @@ class Diagram {
     }
   }
 
-  /** A button that selects a row just outside the page. Null if the view has no such row. */
+  /**
+   * Returns a button that selects a step just before or after the drawn steps, or null if there is
+   * no such step.
+   */
   #pageButton(row: number, label: string): Html | null {
     if (this.#steps[this.#pageStart + row] === undefined) {
       return null;
@@ -190,8 +199,8 @@ class Diagram {
       return;
     }
 
-    // Scroll to the top of a row, so that none is cut in half. Near the end, that takes some
-    // padding.
+    // Align the top of the box with the top of a row, so that no row is cut in half. Near the end
+    // of the list, this needs padding below the last row.
     const viewHeight = height - namesHeight;
     const rows = [...this.#box.querySelectorAll('li')].map((each) => each.getBoundingClientRect());
     const listBottom = rows.at(-1)?.bottom ?? row.bottom;
@@ -222,7 +231,8 @@ class Diagram {
       return html``;
     }
 
-    // The page has the steps within a radius of certain moments, or all if the radius is null.
+    // To limit its size, the report embeds only the steps within `radiusNs` of a crash, an anomaly,
+    // or a fault's start or end (`momentsNs`). A null radius means that no step was left out.
     const { momentsNs, radiusNs } = this.#data;
     const isCovered = (radius: number | null): boolean =>
       radius === null || momentsNs.some((timeNs) => Math.abs(timeNs - seconds * 1e9) < radius);
@@ -235,8 +245,8 @@ class Diagram {
 }
 
 /**
- * Returns the index of the step nearest to the cursor. Of equally near ones, it prefers the cause,
- * or else the most important. Without a cursor, it is the cause or the end.
+ * Returns the index of the step nearest to the cursor. A tie goes to the cause, or else to the most
+ * important step. Without a cursor, returns the cause, or else the last step.
  */
 function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause: number): number {
   if (seconds === null) {

@@ -3,8 +3,9 @@ import { byId } from '../dom.ts';
 import { onSelect, parseSelection, select } from './selection.ts';
 
 /**
- * Lists the sections in the timeline, and handles links within the page. Left to the browser, they
- * would replace the selection and the filters.
+ * Adds a link to each section to the timeline's toolbar, and handles all links within the page. The
+ * browser's default handling would overwrite the URL fragment, which holds the selection and the
+ * filters.
  */
 export function enableNavigation(): void {
   const headings = [...document.querySelectorAll('#timeline ~ section > h2, #panels > section h2')];
@@ -62,7 +63,7 @@ export function selectLink(fragment: string): void {
   select(range === null ? { at, item } : { at, item, range });
 }
 
-/** Unfolds an element and scrolls to it. The keyboard continues from there. */
+/** Expands the collapsed sections around an element, scrolls to it, and gives it the focus. */
 function reveal(id: string): void {
   const target = document.getElementById(id);
   if (target === null) {

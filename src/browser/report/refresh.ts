@@ -1,8 +1,8 @@
 const intervalMs = 2000;
 
 /**
- * Reloads a live report until the stored one replaces it. The selection survives, because it is in
- * the URL.
+ * Periodically reloads the report of a run that is in progress, until the final report replaces it.
+ * The selection survives, because it is in the URL.
  */
 export function enableRefresh(): void {
   const toggle = document.getElementById('refresh');
@@ -19,7 +19,8 @@ export function enableRefresh(): void {
   }
   const timer = setInterval(() => {
     if (toggle.checked && !wasUsed && !document.hidden) {
-      // Another reload would cancel this one, which takes long if the history is large.
+      // Stop the timer, because loading a large history is slow, and the next reload would cancel
+      // it.
       clearInterval(timer);
       location.reload();
     }

@@ -2,8 +2,8 @@ import { type Content, type Html, html } from '../../report/html.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';
 
 /**
- * The number of rows in the document. Scrolling near either end of them moves this window by a
- * third.
+ * The number of rows that are rendered at a time, called the *window*. When the user scrolls near
+ * either end of the window, it moves by a third of its length.
  */
 const windowRows = 90;
 /** The distance from an end of the rendered rows at which the window moves. */
@@ -109,7 +109,10 @@ export class RowList {
     this.#body.innerHTML = html`${rendered}`.text;
   }
 
-  /** Scrolls only the box, so that a row is `top` pixels down it, or a third if that is null. */
+  /**
+   * Scrolls the list, but not the page, until a row is `top` pixels below the top of the box. If
+   * `top` is null, the row ends up a third of the way down.
+   */
   #scrollTo(position: number, top: number | null): void {
     const currentTop = this.#topOf(position) ?? 0;
     const wantedTop = top ?? this.#box.clientHeight / 3;
@@ -144,7 +147,8 @@ export class RowList {
     if (column !== 'faults' || time === null) {
       return typeof value === 'string' ? value : abbreviate(value);
     }
-    // A row without an end is an instant, but a fault without one was never healed.
+    // List the faults that overlap the row. A row without an end is an instant, whereas a fault
+    // without an end was never healed.
     const active = this.#faults.filter(({ from, to }) => from <= (end ?? time) && time <= (to ?? time));
     return abbreviate(active.map(({ id }) => id));
   }

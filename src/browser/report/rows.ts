@@ -111,8 +111,8 @@ function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
 }
 
 /**
- * A column's filter needs the exact value. The search needs each of its words somewhere in the row,
- * in any case.
+ * Returns the predicate for a filter. A column's filter matches the exact value. The search box
+ * matches rows that contain all of its words, ignoring case.
  */
 function testFor(name: string, value: string): (row: Row) => boolean {
   if (name !== 'search') {

@@ -70,8 +70,8 @@ function stepToAnomaly(direction: number): void {
 }
 
 /**
- * The keys of a slider. The steps are fractions of the visible range, so zooming in makes them
- * finer.
+ * How far each key moves the time cursor, as a fraction of the visible range. Zooming in therefore
+ * makes the steps finer.
  */
 const keySteps = new Map([
   ['ArrowLeft', -0.01],
@@ -158,7 +158,7 @@ function describeCursor(at: number | null, item: string | null): string {
   const tick = data.ticks.find((candidate) => candidate.item === item && candidate.time === at);
   const isOperation = item !== null && /^op\d+$/.test(item);
   const operation = isOperation ? ` #${item.slice('op'.length)}` : '';
-  // The menu already names a listed anomaly.
+  // Name the anomaly's kind only if it has no id such as `A1`. Otherwise the menu shows the kind.
   const kind = tick !== undefined && isOperation ? ` ${tick.kind}` : '';
   const count = tick === undefined || tick.count === 1 ? '' : `, first of ${tick.count}`;
   return `${formatSeconds(at)}${operation}${kind}${count}`;

@@ -1,5 +1,8 @@
 // Reduces the thousands of steps before an anomaly to an explanation that a person can read, and
 // names the step that caused the anomaly.
+//
+// A *wrong step* (`isViolation`) is one that a correct system would not take. The *focus* is the
+// anomaly to explain, with its operations and its time range.
 
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
@@ -15,7 +18,10 @@ const preVoteWindowNs = 100e6;
  * Chooses the steps that the explanation shows. It starts at the last leader election before the
  * anomaly. Earlier steps are included only if the anomaly is about them or they start a fault that
  * is still active. If there are too many steps, the most important ones are kept, with ties going
- * to the most recent. `violation` becomes the cause, unless a node's wrong step comes no later.
+ * to the most recent.
+ *
+ * `violation` is the run's first violation of a Raft invariant. It becomes the cause, unless a node
+ * took a wrong step at the same time or earlier.
  */
 export function chooseSteps(
   allSteps: readonly ExplanationStep[],
@@ -24,7 +30,8 @@ export function chooseSteps(
 ): Explanation {
   const explanation = selectSteps(allSteps, focus);
   const { cause } = explanation;
-  // A wrong response to a client is only a symptom.
+  // A wrong response to a client (a step with an `operation`) is only a symptom, so it never takes
+  // precedence over `violation`.
   if (
     violation === undefined ||
     (cause !== null && cause.operation === undefined && cause.timeNs <= violation.timeNs)
@@ -40,8 +47,9 @@ export function chooseSteps(
 }
 
 /**
- * Chooses the steps again, with a missing sync as the cause. One that is in doubt gives way to a
- * wrong step that `explanation` already names, unless that is only a read of what was left.
+ * Chooses the steps again, with a missing fsync as the cause. If the missing fsync is uncertain and
+ * `explanation` already has a cause, that cause is kept, unless it is merely a read that ran into
+ * the data loss.
  */
 export function withMissingSync(
   explanation: Explanation,
@@ -61,12 +69,13 @@ export function withMissingSync(
   const isOnNode = ({ nodes }: ExplanationStep): boolean => nodes.includes(cause.nodes[0]!);
   const cut = allSteps.findLast((step) => step.kind === 'crash' && isOnNode(step) && step.timeNs <= cause.timeNs);
   const restart = allSteps.find((step) => step.kind === 'start' && isOnNode(step) && step.timeNs >= cause.timeNs);
-  // A trace may have the write already, with its data.
+  // If a node's trace already has a step for the write, use that step, which also shows the data.
   const traced = allSteps.find(({ timeNs, text }) => timeNs === write.timeNs && text.startsWith(write.text));
   const steps = allSteps.map(
     (step): ExplanationStep => ([cut, restart, traced].includes(step) ? { ...step, priority: 1, isCited: true } : step),
   );
-  // A simulated restart can have the same time as the cut, and must stay behind the cause.
+  // Insert the cause directly after the power cut. A simulated restart can have the same timestamp,
+  // and must come after the cause.
   steps.splice(cut === undefined ? 0 : allSteps.indexOf(cut) + 1, 0, ...(traced ? [cause] : [write, cause]));
   return selectSteps(
     steps.sort((a, b) => a.timeNs - b.timeNs),
@@ -102,7 +111,10 @@ function selectSteps(
   return { steps, cause, omitted: { messages, others: inRange.length - steps.length - messages } };
 }
 
-/** Makes a stall's step the cause. If a wrong step came before the stall, it is quoted too. */
+/**
+ * Makes `stall`, the step that explains a lack of progress, the cause. If the previous cause was a
+ * wrong step, its text is appended.
+ */
 export function withStallCause(explanation: Explanation, stall: ExplanationStep): Explanation {
   const { cause } = explanation;
   const step = cause?.isViolation
@@ -126,8 +138,8 @@ function findCause(steps: readonly ExplanationStep[], { anomaly, cited }: Anomal
     return crashedNode === undefined ? undefined : findCrashCause(steps, crashedNode);
   }
 
-  // A crash, or a wrong response to an operation that the anomaly does not cite, says nothing about
-  // it.
+  // Ignore crashes, and wrong responses to operations that the anomaly does not cite, because they
+  // do not explain this anomaly.
   const violations = steps.filter(({ isViolation, kind }) => isViolation && kind !== 'crash');
   return violations.find(({ operation }) => operation === undefined || cited.has(operation));
 }
@@ -167,7 +179,7 @@ function findStartNs(allSteps: readonly ExplanationStep[], { fromNs, rule }: Ano
 /** Returns the starting step of each fault that was still active at `atNs`. */
 function activeFaultSteps(allSteps: readonly ExplanationStep[], atNs: number): ExplanationStep[] {
   const before = allSteps.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
-  // A fault that has been healed has two steps.
+  // A healed fault has two steps, its start and its end, so an active fault has only one.
   return before.filter(({ fault }) => before.filter((step) => step.fault === fault).length === 1);
 }
 

@@ -10,13 +10,18 @@ import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
 export interface RunSteps {
   /** The steps in chronological order: JSON, compressed with gzip and encoded in base64. */
   readonly packed: string;
-  /** The starts and ends of faults, the crashes and the anomalies around which steps are kept. */
+  /**
+   * The times around which steps are kept: crashes, anomalies, and the starts and ends of faults.
+   */
   readonly momentsNs: readonly number[];
-  /** For each level of steps, how far from such a moment they are kept. Null if all are. */
+  /**
+   * How far from the nearest of `momentsNs` important steps and routine steps are kept. Null if no
+   * step of that class was dropped.
+   */
   readonly radiusNs: { readonly important: number | null; readonly routine: number | null };
   /**
-   * The time up to which the nodes' traces were read. Null for all of them, and 0 if there are
-   * none.
+   * The time up to which the nodes' traces were read. Null if they were read to their end, and 0 if
+   * the run has no traces.
    */
   readonly tracedUntilNs: number | null;
   /**
@@ -40,7 +45,7 @@ export interface ShownExplanation extends Omit<Explanation, 'cause'> {
   readonly cause: number;
 }
 
-/** Priorities go from 1 (essential) to 6. Steps up to this one count as important. */
+/** Priorities go from 1 (essential) to 6. Steps up to this priority count as important. */
 export const maxImportantPriority = 3;
 
 /**

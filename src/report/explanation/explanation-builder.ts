@@ -41,7 +41,7 @@ export class ExplanationBuilder {
   readonly #focus: AnomalyFocus;
   readonly #traceExplainer: TraceExplainer | undefined;
   readonly #activeFaults = new Map<number, FaultRecord>();
-  /** The time of each crash that no sign of life has followed, by node. */
+  /** The time of the crash of each node that has not been seen running since. */
   readonly #crashedNs = new Map<string, number>();
   #nowNs = 0;
   #isPastAnomaly = false;
@@ -71,12 +71,18 @@ export class ExplanationBuilder {
     this.#hasTraceGap ||= !this.#isPastAnomaly;
   }
 
-  /** A call's response may lie in a gap of the traces. */
+  /**
+   * Describes the failed request's call to one of `dependencies`. Returns null if the traces have a
+   * gap, because a call could then wrongly seem to have no response.
+   */
   describeCall(dependencies: readonly string[]) {
     return this.#hasTraceGap ? null : (this.#traceExplainer?.describeCall?.(dependencies) ?? null);
   }
 
-  /** A stall shows in what nodes do not do, so traces with a gap cannot explain it. */
+  /**
+   * Says why the nodes made no progress. Returns null if the traces have a gap, because the answer
+   * is inferred from events that are absent.
+   */
   describeStall(): StallCause | null {
     return this.#hasTraceGap ? null : (this.#traceExplainer?.describeStall?.() ?? null);
   }
@@ -200,7 +206,10 @@ export class ExplanationBuilder {
     });
   }
 
-  /** The traces may show that another node responded than the one that got the request. */
+  /**
+   * Attributes the response to the node that sent it according to the traces. That node may differ
+   * from the one that the client addressed.
+   */
   #withTracedResponder(pair: Pair): Pair {
     const { invocation, completion } = pair;
     if (completion?.type !== 'ok') {
@@ -244,14 +253,15 @@ export class ExplanationBuilder {
   }
 
   /**
-   * Describes the read that the checker proved stale, with its node's faults. Its polled role may
-   * be out of date, and is left out. Returns an empty string for any other operation.
+   * If `pair` is the read that the checker proved stale, returns a clause that says so and names
+   * the faults on its node. Otherwise returns an empty string. The node's role is not mentioned,
+   * because the last status response may be out of date.
    */
   #describeStaleRead(pair: Pair, response: ExplanationStep): string {
     const { anomaly } = this.#focus;
     const reached = logPositionOf(anomaly);
-    // `unplaced` is the operation for which the checker found no place in any valid order. In a
-    // log, the stale read ends the proof.
+    // `unplaced` is the operation for which the checker found no place in any valid order. For an
+    // anomaly in a log, the stale read is the last operation that it cites.
     const staleIndex = reached === null ? anomaly.details?.['unplaced'] : anomaly.operations.at(-1);
     if (anomaly.kind !== 'stale-read' || !indicesOf(pair).some((index) => index === staleIndex)) {
       return '';
@@ -288,7 +298,7 @@ export class ExplanationBuilder {
    */
   #addStep(step: ExplanationStep): void {
     const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = step;
-    // A restart needs no further sign of life. Without one, a sent message is such a sign.
+    // A crashed node counts as running again once it is restarted, or else once it sends a message.
     if (kind === 'start') {
       for (const node of nodes) {
         this.#crashedNs.delete(node);
@@ -324,8 +334,9 @@ export class ExplanationBuilder {
 }
 
 /**
- * Positions count only messages, and indexes count all entries. Side by side they would look like
- * an off-by-one error, so a sentence has only one of them.
+ * Appends the clause `conflict` to the text of a response. A response may name a message's
+ * position, which counts only messages, and the clause a log index, which counts all entries. Side
+ * by side they would look like an off-by-one error, so one of the two numbers is dropped.
  */
 function withConflict(response: string, conflict: string): string {
   const position = /, at position \d+$/;

@@ -35,7 +35,8 @@ export function chooseFocus(
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
   const rule = findRuleViolation(anomaly, pairs);
 
-  // A violation that was found after the run is recorded at its end, but knows its own time.
+  // A violation that was found in the traces is recorded at the end of the history, so use the time
+  // at which it happened, `rule.timeNs`.
   const times =
     rule?.timeNs === undefined ? anomaly.operations.flatMap((index) => operations[index]?.time ?? []) : [rule.timeNs];
   const starts = clientPairs.flatMap(({ invocation }) => invocation.time ?? []);
@@ -60,7 +61,10 @@ export function chooseFocus(
   };
 }
 
-/** Returns the focus on the stall behind an unknown verdict, or an empty list. */
+/**
+ * Returns a focus on the stall (a period without progress) that made the verdict unknown. The list
+ * is empty if there is no such stall.
+ */
 export function unknownVerdictFocus(results: Results, operations: readonly Operation[]): AnomalyFocus[] {
   const isUnknown = results.valid === 'unknown' && results.findings.length === 0;
   const stall = isUnknown ? stallOfUnknown(results, operations) : undefined;
@@ -89,7 +93,7 @@ export function wholeRunFocus(
   );
   const cited = new Set(operations.map(({ invocation }) => invocation.index));
 
-  // The whole run has no single anomaly, so it gets one that matches nothing.
+  // The whole run has no single anomaly, so it gets a placeholder that matches nothing.
   const anomaly = { kind: '', sentence: '', operations: [] };
   return {
     anomaly,
@@ -126,7 +130,7 @@ function relatedWrites(
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
   const writes = cited.filter(({ invocation }) => !isRead(invocation));
   const citesWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
-  // Without keys, only its value relates a write to a read.
+  // Without keys, a write is related to a read only if the read returned the written value.
   const needsValue = key === undefined || citesWrites;
   const valuesRead = new Set(
     cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),

@@ -1,9 +1,13 @@
 // Finds the missing fsync behind an anomaly, among the writes that power cuts have lost.
 //
-// Most lost writes are harmless. One is blamed only if it belongs to an acknowledged operation, the
-// cut came before the anomaly showed, and the node reads the file when it restarts. The cause is
-// stated as a fact only if no link in that chain is in doubt. Otherwise it begins with "Possibly",
-// and ends with what is not known.
+// Most lost disk writes are harmless. A write is blamed only if it belongs to an acknowledged
+// operation, the cut came before the anomaly showed, and the node reads the file when it restarts.
+// The cause is stated as a fact only if none of this is in doubt. Otherwise its text begins with
+// "Possibly", and ends with what is not known.
+//
+// For example, n1 writes "7" to /data/set, acknowledges `add 7`, and loses power before it syncs
+// the file. A later read lacks 7. The disk write is matched to the operation by its time, and by
+// the *words* (runs of letters and digits) that both contain.
 
 import { plural } from '../../base/format.ts';
 import { familyOf } from '../../checker/findings.ts';
@@ -47,7 +51,10 @@ const symptoms = [
 ];
 /** The times of a container's writes are converted through a clock with whole milliseconds. */
 const dockerToleranceNs = 2e6;
-/** If an anomaly cites no write, this many of the last ones before a power cut are examined. */
+/**
+ * At most this many operations that the anomaly does not cite are examined: the last ones before
+ * the power cut.
+ */
 const maxUncited = 200;
 
 const startOf = ({ invocation }: Pair): number => invocation.time ?? 0;
@@ -104,13 +111,14 @@ function periodOfLoss({ anomaly, operations, cited, isRead, fromNs, untilNs }: A
   const proof = operations.filter(({ invocation }) => cited.has(invocation.index));
   const reads = proof.filter(({ invocation }) => isRead(invocation));
   if (anomaly.kind === 'lost' && proof.length === 1 && reads.length === 0) {
-    // Only the end of the history proves that an element of a queue is lost.
+    // No read shows this loss, as with a queue, so any power cut up to the end of the run may have
+    // caused it.
     return { fromNs, untilNs: Number.POSITIVE_INFINITY };
   }
   if (anomaly.details?.['missing'] !== undefined && reads.length === proof.length) {
     return { fromNs: 0, untilNs };
   }
-  // An element that a read has returned was not lost by then.
+  // If a read still returned the element, only a power cut after that read began can have lost it.
   const sightings = reads.filter((read) => hasElement(read, anomaly) === true);
   return { fromNs: Math.max(fromNs, ...sightings.map(startOf)), untilNs };
 }
@@ -131,7 +139,8 @@ function operationsBefore(cutNs: number, { focus, pairs }: Evidence): Pair[] {
     pair.completion?.type === 'ok' && !focus.isRead(pair.invocation) && startOf(pair) <= cutNs;
   const shown = focus.operations.filter(({ invocation }) => kind !== 'lost' || focus.cited.has(invocation.index));
 
-  // A sum depends on all earlier additions, and an id may come from an earlier reservation.
+  // A sum that is too low (`missing`) or a repeated `id` can result from the loss of any earlier
+  // operation on the key, so operations that the anomaly does not cite are candidates too.
   const isCumulative = details['missing'] !== undefined || details['id'] !== undefined;
   const earlier = isCumulative
     ? pairs.filter((pair) => pair.invocation.key === details['key'] && startOf(pair) < focus.fromNs)
@@ -149,14 +158,15 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
   const hasWords = (write: StoredLostWrite, sought: readonly string[]) =>
     sought.every((word) => write.words.includes(word));
   const hasValue = (write: StoredLostWrite) => words.length > 0 && hasWords(write, words);
-  // Values repeat among keys. A key may be in the data, or in the file's name.
+  // Different keys can have the same value, so look for the key too, in the data or in the path.
   const hasKey = (write: StoredLostWrite) =>
     hasWords(
       write,
       keyWords.filter((word) => !wordsIn(write.path).includes(word)),
     );
   const isInTime = ({ timeNs }: StoredLostWrite) => timeNs <= endOf(operation) + toleranceNs;
-  // A text without the lost element is some other write. A sum or an id may be stored changed.
+  // A write may hold the value in a form that is not recognized: as binary data, or as a derived
+  // number such as a sum or the next id. Anomalies about such numbers belong to no family.
   const mayEncode = ({ isText }: StoredLostWrite) => !isText || familyOf(focus.anomaly.kind) === undefined;
 
   const related = lost
@@ -166,7 +176,8 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
   const timelyLosers = new Set(related.filter(isInTime).map(({ node }) => node));
   const unaffected = spec.nodes.filter((node) => !losers.includes(node));
 
-  // Replication must survive the loss of a copy on which the acknowledgement did not depend.
+  // Blame a write only if the acknowledgement depended on it: it was on the responding node or on a
+  // database, or a majority lost it. Replication must survive the loss of any other copy.
   const isDatabase = (node: string) => !spec.nodes.includes(node);
   const isResponsible = ({ node }: StoredLostWrite) =>
     node === nodeOf(operation) || isDatabase(node) || timelyLosers.size > spec.nodes.length / 2;

@@ -22,7 +22,8 @@ const slowReadNs = 200e6;
 /** Returns the step in which a client sends its request, or null for a fast read. */
 export function requestStep({ invocation, completion }: Pair, { isRead }: Focus): ExplanationStep | null {
   const { index, node, time = 0 } = invocation;
-  // Calls that only move a cursor have no result that would describe them.
+  // Calls that only move a reader's position in a log always get a step, because their response
+  // does not say what was requested.
   const movesCursor = ['assign', 'seek', 'watch', 'compact'].includes(invocation.f);
   if (isRead(invocation) && !movesCursor && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) {
     return null;

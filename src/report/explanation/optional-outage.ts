@@ -1,6 +1,6 @@
 // Blames the outage of an optional dependency for a request that failed or timed out. An unrelated
 // bug may strike during an outage too, so the history must show that such failures come and go with
-// it. Traces then add the handler, its call to the dependency, and the line of that call.
+// the outage. Traces then add the handler, its call to the dependency, and the line of that call.
 
 import { formatCount, plural } from '../../base/format.ts';
 import type { ServiceRun } from '../../checker/health/errors.ts';
@@ -26,7 +26,10 @@ import type { Operation } from '../../history/operation.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
 
-/** An outage is not blamed if its failures are more likely than this to fall into it by chance. */
+/**
+ * The significance level: an outage is blamed only if the probability that the failures coincide
+ * with it by chance is at most this.
+ */
 const maxChance = 0.01;
 
 const outageStates = [
@@ -35,7 +38,10 @@ const outageStates = [
   ['cut', 'unreachable'],
 ] as const;
 
-/** Returns the step in which a request fails, or null unless such an outage explains that. */
+/**
+ * Returns a step that blames the anomaly's failed request on the outage of an optional dependency,
+ * or null if the evidence is insufficient.
+ */
 export function optionalOutageStep(
   { kind, operations }: Anomaly,
   history: readonly Operation[],
@@ -84,9 +90,9 @@ export function optionalOutageStep(
 }
 
 /**
- * Says how many of the requests during the outages failed. Returns null unless the failures last
- * from the first third of those requests to the last, occur only around faults, and are too many
- * for a coincidence.
+ * Says how many of the requests during the outages failed. Returns null unless three conditions
+ * hold: both the first and the last third of those requests have a failure, such failures occur
+ * only around faults, and there are too many of them for a coincidence.
  */
 function describeCorrelation(
   requests: readonly Request[],
@@ -96,7 +102,8 @@ function describeCorrelation(
 ): string | null {
   const failed = new Set(failures.map(({ completion }) => completion));
   const hasFailed = ({ completion }: Request): boolean => failed.has(completion);
-  // A request that waited until the dependency was back did not succeed without it.
+  // Leave out requests that succeeded only after healing began, because they may have waited for
+  // the dependency to return.
   const healingNs = Math.min(...outages.map(({ fault }) => fault?.stopTime ?? Infinity));
   const during = requests
     .filter((request) => hasFailed(request) || request.endNs < healingNs)
@@ -112,7 +119,8 @@ function describeCorrelation(
     .filter((failure) => failure.beginNs >= beginNs && failure.endNs < (stop?.time ?? Infinity))
     .every((failure) => disruptions.some((fault) => fault.excuses(failure) || overlap(withBackoff(fault), failure)));
 
-  // This is Fisher's exact test, against the requests that succeeded at other times.
+  // Fisher's exact test: if the failures were spread at random over the requests during the outage
+  // and the successful ones outside it, how likely would all of them fall into the outage?
   const successCount = (list: readonly Request[]) => list.filter(({ completion }) => completion.type === 'ok').length;
   const total = during.length + successCount(requests) - successCount(during);
   const failedDuring = during.filter(hasFailed);

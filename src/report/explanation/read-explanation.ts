@@ -34,8 +34,8 @@ const maxExplanations = 3;
 /** An upper bound on the clock skew between real nodes, in nanoseconds. */
 const maxClockSkewNs = 50e6;
 /**
- * The number of trace lines that are read beyond the last explained anomaly, or in a valid run. It
- * takes about a second.
+ * The number of trace lines that are read beyond the last explained anomaly, or in a valid run.
+ * Reading them takes about a second.
  */
 const maxExtraLines = 250_000;
 /** After this many trace lines, the steps of the whole run are handed to the sampler. */
@@ -111,7 +111,10 @@ export async function readDiagram(
   };
 }
 
-/** Looks for the causes that no single step shows. */
+/**
+ * Looks for a cause that must be inferred from many events: the reason for a lack of progress, a
+ * restart behind a repeated id, or the outage of an optional dependency.
+ */
 function withInferredCause(
   explanation: Explanation,
   { focus, builder }: ViewFeed,
@@ -123,7 +126,8 @@ function withInferredCause(
     return step === null ? explanation : withStallCause(explanation, step);
   }
   const service = serviceOf(test.options);
-  // A wrong step, such as the read of a shortened file, says more than the restart does.
+  // Blame a restart only if no cause is known yet. A traced cause, such as the read of a truncated
+  // file, is more specific.
   const repeat = explanation.cause === null ? repeatedIdStep(anomaly, operations, service.dependencies) : null;
   const step = repeat ?? optionalOutageStep(anomaly, operations, service, builder);
   return step === null ? explanation : withCause(explanation, step);
@@ -165,9 +169,14 @@ async function feedTraces(
 
 interface HistoryEvent {
   readonly timeNs: number;
-  /** The index in the history orders events of the same time. Those without one come first. */
+  /**
+   * The history index, which breaks ties between equal times. Events without an index come first.
+   */
   readonly index?: number | undefined;
-  /** A simulated node reads its files at the instant of its restart, which must come first. */
+  /**
+   * Whether the event is a restart. A restart precedes trace lines with the same time, because a
+   * simulated node reads its files at the instant at which it starts.
+   */
   readonly isRestart?: boolean;
   readonly addTo: (builder: ExplanationBuilder) => void;
 }

@@ -1,5 +1,6 @@
-// Blames a restart for a repeated id, from the history alone. In a run with many faults, some
-// restart lies between almost any two operations, so all of this must hold:
+// Blames a restart for an id that a generator of unique ids returned twice, from the history alone.
+// In a run with many faults, some restart lies between almost any two operations, so all of these
+// conditions must hold:
 //
 // - The repeat is the node's first id after the restart. A counter that wraps around fails this.
 // - The node repeats an id of its own. Nodes whose separate counters collide fail this.
@@ -67,7 +68,7 @@ export function repeatedIdStep(
   return { timeNs, kind: 'event', nodes, text, priority: 1, isCited: true, isViolation: true };
 }
 
-/** Maps each request that repeats an id to the last one that had returned that id. */
+/** Maps each request that repeats an id to the last earlier request that had returned that id. */
 function findOriginals(successes: readonly Request[]): Map<Request, Request> {
   const latest = new Map<Identity, Request>();
   const originals = new Map<Request, Request>();

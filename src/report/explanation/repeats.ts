@@ -43,7 +43,10 @@ function findSeries(steps: readonly ExplanationStep[], cause: ExplanationStep | 
   return [...ended, ...open.values()];
 }
 
-/** Crashes and restarts are essential because the lifelines are drawn from them. */
+/**
+ * Whether a step must never be collapsed. That includes crashes and restarts, because the diagram
+ * derives from them when a node is down.
+ */
 function isEssential({ priority, kind }: ExplanationStep): boolean {
   return priority === 1 || kind === 'crash' || kind === 'start';
 }

@@ -9,7 +9,9 @@ import { requestStep, responseStep } from './operations.ts';
 
 /** The number of important steps, and of routine steps, that the page holds. */
 const maxStepsPerLevel = 10_000;
-/** The size of the diagram's data for each second of a run, and its bounds. */
+/**
+ * The diagram's data may take `perSecond` bytes for each second of a run, within `min` and `max`.
+ */
 const budgetBytes = { perSecond: 6000, min: 240_000, max: 900_000 };
 
 /**
@@ -46,8 +48,8 @@ export class StepSampler {
   }
 
   /**
-   * Adds the clients' requests and responses, except for those of the focus, which its builder has
-   * added.
+   * Adds the clients' requests and responses. Skips the operations that the focus cites, because
+   * the `ExplanationBuilder` has already made steps for them.
    */
   addOperations(pairs: readonly Pair[]): void {
     const isNear = (timeNs = 0): boolean => this.#distanceNs(timeNs) < this.#routine.radiusNs;
@@ -66,7 +68,10 @@ export class StepSampler {
     }
   }
 
-  /** `usedBytes` is the part of the budget that the explanations take. */
+  /**
+   * Returns as many steps as fit in the size budget, compressed. `usedBytes` is the part of the
+   * budget that the anomalies' explanations take.
+   */
   finish(usedBytes: number): Pick<RunSteps, 'packed' | 'momentsNs' | 'radiusNs'> {
     const maxBytes = Math.max(budgetBytes.min / 10, this.#maxBytes - usedBytes);
     const levels = [this.#important, this.#routine];
@@ -85,8 +90,8 @@ export class StepSampler {
 }
 
 /**
- * Holds every step whose distance is less than `radiusNs`, and shrinks that radius to bound their
- * number.
+ * Holds every step that is less than `radiusNs` away from a fault, a crash or an anomaly. Shrinks
+ * that radius to bound the number of steps.
  */
 class NearestSteps {
   radiusNs = Number.POSITIVE_INFINITY;

@@ -1,5 +1,6 @@
-// Names the cause of a stall from the best evidence that a run has: crashes, then traces, then the
-// nodes' statuses. The clients' most common error completes it, or has to stand alone.
+// Names the cause of a *stall*, a period in which the system makes no progress. It uses the best
+// evidence that a run has: crashes, then traces, then the nodes' statuses. If that evidence is
+// missing or inconclusive, it also quotes the clients' most common error.
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -39,7 +40,10 @@ function describeFailedAction(history: readonly Operation[]): StallCause | null 
   return { nodes: [], text: `the cluster served clients again, but ${failed.name} keeps failing with "${error}"` };
 }
 
-/** A crash early in a stall explains nothing if the node was restarted and stayed up. */
+/**
+ * Describes the last crash that can explain a stall. If the node was restarted, its crash counts
+ * only in the second half of the stall, because it otherwise had time to recover.
+ */
 function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operation[]): StallCause | null {
   const { silent = {} } = eventsOf(history, 'recovery').at(-1)?.value ?? {};
   const crashes = eventsOf(history, 'node-crash').filter(({ time = 0, value }) =>
@@ -85,7 +89,10 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
   return leaders.length > 1 || elections !== '' ? { nodes: leaders, text: leadership } : null;
 }
 
-/** Operations that began during a fault may still fail early in a stall, so those are left out. */
+/**
+ * Describes the clients' most common error in the second half of a stall. Earlier errors may come
+ * from operations that began during a fault.
+ */
 function describeErrors({ fromNs, untilNs, faulted }: Stall, history: readonly Operation[]): StallCause | null {
   // The errors of faulted nodes are expected, so they count only if there are no other nodes.
   const ofHealthyNodes = history.filter(({ node }) => node !== undefined && !faulted.includes(node));

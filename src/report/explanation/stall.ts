@@ -1,5 +1,5 @@
-// A liveness failure has no single wrong step, but a period in which nothing moves. This file finds
-// that period, and stall-step.ts says why.
+// A liveness failure has no single wrong step, but a *stall*: a period in which the system makes no
+// progress. This file finds that period, and stall-step.ts finds its cause.
 
 import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
@@ -54,7 +54,8 @@ export function stallOfUnknown({ checkers }: Results, history: readonly Operatio
 
   const pauses = healthyWindows(history, minStallNs).flatMap((window) => pausesIn(window, history));
   const [longest] = pauses.sort((a, b) => b.untilNs - b.fromNs - (a.untilNs - a.fromNs));
-  // Without such a pause, no node can be blamed, and only the clients' errors tell something.
+  // If there was no long pause, return the whole time under load. All nodes are marked as faulted,
+  // so that no node is blamed and the clients' errors are reported instead.
   const { beginNs, endNs } = timeUnderLoad(history);
   const allNodes = Object.keys(recovery.value.answeredAfterMs);
   return longest ?? { fromNs: beginNs, untilNs: endNs, lagging: [], faulted: allNodes };
@@ -68,7 +69,8 @@ function stallAfterFaults(
   const start = history.findLast(
     (operation) => isEventStart(operation, 'recovery') && (operation.time ?? 0) <= untilNs,
   );
-  // A node may also stay behind between two faults.
+  // The stall begins with the recovery phase. If a node lagged before that phase, the stall begins
+  // with the last period in which a majority was healthy.
   const fromNs = start?.time ?? healthyWindows(history, 0).findLast(({ beginNs }) => beginNs < untilNs)?.beginNs;
   return fromNs === undefined ? undefined : { fromNs, untilNs, lagging, faulted: [] };
 }

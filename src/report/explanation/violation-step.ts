@@ -1,4 +1,5 @@
-// The earliest violation of a Raft invariant is the cause of a run, whatever its headline is.
+// Turns violations of Raft's invariants into steps of the sequence diagram. The earliest violation
+// is taken as the cause of a failed run, even if its first finding is of another kind.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { eventsOf } from '../../history/events.ts';
@@ -10,10 +11,14 @@ export function violationStep({ sentence, nodes }: Omit<RuleViolation, 'rule'>, 
   return { timeNs, kind: 'event', nodes: nodes.slice(0, 1), text, priority: 1, isCited: true, isViolation: true };
 }
 
-/** Leaves out `stalled`, which is a symptom. stall-step.ts finds its cause. */
+/**
+ * Returns the step for a run's earliest violation, if any. Ignores the rule `stalled`, because a
+ * lack of progress is only a symptom. stall-step.ts finds its cause.
+ */
 export function earliestViolationStep(history: readonly Operation[]): ExplanationStep | undefined {
   const events = eventsOf(history, 'broken-rule').filter(({ value }) => value.rule !== 'stalled');
-  // The violations in traces are recorded after the run, in an order that allows for clock skew.
+  // Of the violations found in traces, which have a `timeNs`, use only the first recorded. Their
+  // order in the history allows for clock skew, whereas their timestamps do not.
   const firstInTraces = events.find(({ value }) => value.timeNs !== undefined);
   return events
     .filter((event) => event === firstInTraces || event.value.timeNs === undefined)

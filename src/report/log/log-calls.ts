@@ -14,8 +14,10 @@ import { type Operation, type Pair, RejectedOperationError } from '../../history
 /** What a call says about one position of one log. */
 export interface Fact {
   /**
-   * `end` is the result of a read of the log's end, and `start` is where a `seek` or a `watch` puts
-   * the cursor. The last three are named as in the `watch` checker.
+   * `ack` acknowledges a write, and `delivery` gives an entry to a reader. `end` is the result of a
+   * read of the log's end, and `start` is where a `seek` or a `watch` begins to read. As in etcd,
+   * `progress` is a watch's progress notification, `compacted` cancels a watch, and `compact` is a
+   * request to compact the log.
    */
   readonly kind: 'ack' | 'delivery' | 'end' | 'start' | 'progress' | 'compacted' | 'compact';
   /** The log's key, if it has one. */
@@ -24,7 +26,9 @@ export interface Fact {
   readonly value?: unknown;
   /** For a watch event or an update, the key that changed to `value`. */
   readonly changed?: string;
-  /** Which of the responses in one `events` call it came from. */
+  /**
+   * An `events` call returns several watch responses. This is the index of the one with this fact.
+   */
   readonly response?: number;
 }
 
@@ -33,7 +37,7 @@ export interface LogCall {
   /** The reader, as the checker names it. Undefined for a write or a read of the log's end. */
   readonly reader?: string | undefined;
   readonly isFinal?: boolean;
-  /** In the order of the response. */
+  /** The facts, in the order in which the response has them. */
   readonly facts: readonly Fact[];
 }
 
@@ -47,7 +51,8 @@ const parsers: Readonly<Record<string, Parser>> = {
   seek,
   update,
   events,
-  // Sessions have a `send` too, which is an attempt to broadcast.
+  // A `send` with a list of steps is Kafka's. Any other `send` is a client session's attempt to
+  // broadcast a message.
   send: (invocation, completion) => (Array.isArray(invocation.value) ? transaction : broadcast)(invocation, completion),
   'read-end': ({ key }, { value }) => ({ unit: 'position', facts: factAt(value, 'end', key) }),
   compact: ({ value }) => ({ unit: 'revision', facts: factAt(value, 'compact') }),
@@ -64,7 +69,10 @@ export function parseLogCall({ invocation, completion }: Pair): LogCall | null {
   return parse === undefined || completion?.type !== 'ok' ? null : unlessMalformed(() => parse(invocation, completion));
 }
 
-/** Other workloads use the same names, so a call that the checker would refuse is no error here. */
+/**
+ * Returns the result of `parse`, or null if it rejects the operation as malformed. That is no error
+ * here, because workloads without a log use the same operation names.
+ */
 export function unlessMalformed<Result>(parse: () => Result): Result | null {
   try {
     return parse();
@@ -76,7 +84,7 @@ export function unlessMalformed<Result>(parse: () => Result): Result | null {
   }
 }
 
-/** Keys are compared as strings, because a poll has them as the names of fields. */
+/** Keys are compared as strings, because a poll's result has them as property names. */
 export function logKey(key: unknown): string | undefined {
   return typeof key === 'string' || typeof key === 'number' ? String(key) : undefined;
 }

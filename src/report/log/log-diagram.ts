@@ -34,7 +34,7 @@ interface Column {
   readonly position: number;
   /** Narrow screens leave out the `far` columns, so that the marks need no scrolling. */
   readonly className: 'near' | 'far';
-  /** Whether known positions are left out before it. */
+  /** Whether known positions are left out between the previous column and this one. */
   readonly followsBreak: boolean;
 }
 
@@ -69,7 +69,9 @@ ${shown.map((row) => responseRow(row, columns, marks))}</tbody></table></div>
 `;
 }
 
-/** The positions that the anomaly names. */
+/**
+ * Returns the *anchors*: the log positions that the anomaly names, around which the table is drawn.
+ */
 function anchorsOf({ details = {} }: Anomaly, position: number): number[] {
   const { last, end, reached, expected, compacted, positions } = details;
   const copies: unknown[] = Array.isArray(positions) ? positions.slice(0, 2) : [];
@@ -77,7 +79,10 @@ function anchorsOf({ details = {} }: Anomaly, position: number): number[] {
   return [...new Set(named.filter((value) => isIntegerFrom(0, value)))];
 }
 
-/** Positions may be sparse, so the neighbours of an anchor are the nearest known positions. */
+/**
+ * Chooses a column for each anchor and its neighbours. Positions may be sparse, so the neighbours
+ * are the nearest positions that some response mentions.
+ */
 function chooseColumns(anchors: readonly number[], facts: readonly Fact[]): Column[] {
   const known = [...new Set([...anchors, ...facts.map(({ position }) => position)])].sort((a, b) => a - b);
   const ranks = anchors.map((anchor) => known.indexOf(anchor));
@@ -93,7 +98,7 @@ function chooseColumns(anchors: readonly number[], facts: readonly Fact[]): Colu
   }));
 }
 
-/** A row that is not cited must show something, in a cell or in its heading. */
+/** Whether a row has anything to show, in a cell or in its heading. */
 function isInformative({ facts }: Row, columns: readonly Column[]): boolean {
   return facts.some((fact) => isRequested(fact) || columns.some(({ position }) => position === fact.position));
 }

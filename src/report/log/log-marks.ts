@@ -14,7 +14,10 @@ export interface Mark {
   readonly label: string;
 }
 
-/** `cited` are the rows that the anomaly cites, in the order of the history. */
+/**
+ * Returns the cells to mark as wrong. `cited` has the rows of the responses that prove the anomaly,
+ * in the order of the history.
+ */
 export function markCells(anomaly: Anomaly, position: number, cited: readonly Row[]): Mark[] {
   const { last, end, compacted, positions, message } = anomaly.details ?? {};
   const reads = cited.filter(({ reader }) => reader !== undefined);
@@ -70,7 +73,10 @@ export function markCells(anomaly: Anomaly, position: number, cited: readonly Ro
   }
 }
 
-/** A loss may also cite a reader that once had the entry, which is not to blame. */
+/**
+ * Marks the reads that lack a lost entry. The anomaly may also cite an earlier read that still had
+ * the entry, and that read gets no mark.
+ */
 function markLoss(reads: readonly Row[], position: number, message: unknown): Mark[] {
   return reads.flatMap((row) => {
     if (deliveriesAt(row, position).length > 0) {

@@ -1,5 +1,7 @@
 // Chooses the responses that the picture of a log anomaly shows: those that the anomaly cites, what
 // their readers had got just before, and a few other readers for comparison.
+//
+// A *fact* is what a response says about one position in a log, such as "offset 4 holds b".
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -13,7 +15,10 @@ const maxOtherReaders = 3;
 const maxRowsPerCall = 4;
 const maxAcksPerSide = 8;
 
-/** A response, or a part of one, in which positions do not go back. Its facts are about one log. */
+/**
+ * One row of the picture: a response, or a part of a response, whose facts are about one log and
+ * whose positions never decrease.
+ */
 export interface Row extends LogCall {
   readonly pair: Pair;
   /** The history index of the completion. */
@@ -21,7 +26,10 @@ export interface Row extends LogCall {
   readonly isCited: boolean;
 }
 
-/** The range of positions that a call shows in one log. Its facts would take too much memory. */
+/**
+ * The range of positions that a call mentions in one log. Only this range is indexed, because the
+ * facts of all calls would take too much memory.
+ */
 interface Span {
   readonly pair: Pair;
   readonly kind: Fact['kind'];
@@ -31,9 +39,9 @@ interface Span {
 }
 
 interface Spans {
-  /** In the order of the log. */
+  /** The acknowledgements of writes, sorted by position. */
   readonly acks: Span[];
-  /** In the order of the history. */
+  /** All other calls, in the order of the history. */
   readonly others: Span[];
 }
 
@@ -52,7 +60,7 @@ export class LogIndex {
   rowsOf(anomaly: Anomaly, position: number): Row[] {
     const key = logKey(anomaly.details?.['key']);
     const pairs = new Set(anomaly.operations.flatMap((index) => this.#pairOf(index) ?? []));
-    // Of a message's many attempts, the first ones matter least.
+    // An anomaly may cite many attempts to send one message. Keep the last, which matter most.
     const succeeded = [...pairs].filter(({ completion }) => completion?.type === 'ok').slice(-maxCitedCalls);
     const cited = succeeded.flatMap((pair) => splitCall(pair, key, position, true));
     if (cited.length === 0) {
@@ -112,7 +120,10 @@ function indexSpans(operations: readonly Operation[], pairOf: PairLookup): Map<s
   return byKey;
 }
 
-/** A reader's previous response, its `watch`, and the compaction that may have cancelled it. */
+/**
+ * Returns the calls that led up to a row: its reader's previous response, the call that began its
+ * watch, and the compaction that may have cancelled that watch.
+ */
 function leadingTo({ reader, pair, index, unit, facts }: Row, spans: readonly Span[]): Span[] {
   if (reader === undefined || facts[0]?.kind === 'start') {
     return [];
@@ -139,13 +150,17 @@ function otherReaders(cited: readonly Row[], spans: readonly Span[], position: n
       byReader.set(reader, span);
     }
   }
-  // A watcher of another prefix passes the position too, and would seem to have skipped it.
+  // Keep only readers that got an entry at the position. A watcher of another key prefix rightly
+  // gets none, but would seem to have skipped it.
   const delivers = ({ pair }: Span) =>
     parseLogCall(pair)?.facts.some((fact) => fact.kind === 'delivery' && fact.position === position);
   return [...byReader.values()].filter(delivers).slice(0, maxOtherReaders);
 }
 
-/** Starts a new row wherever a response goes back. Keeps the rows around `position`. */
+/**
+ * Splits a call into rows, starting a new row wherever its positions go back. Returns the first row
+ * that reaches `position`, and a few rows after it.
+ */
 function splitCall(pair: Pair, key: string | undefined, position: number, isCited: boolean): Row[] {
   const call = parseLogCall(pair);
   if (call === null) {
@@ -169,12 +184,15 @@ function splitCall(pair: Pair, key: string | undefined, position: number, isCite
   });
 }
 
-/** A transaction's sends get other rows than its polls, because no reader delivered them. */
+/** Whether a fact acknowledges a write. A transaction's writes and reads get separate rows. */
 function isAck({ kind }: Fact): boolean {
   return kind === 'ack';
 }
 
-/** Only the events of one watch response may share a position. */
+/**
+ * Whether a fact returns to a position that was already passed. A second delivery at the same
+ * position counts too, unless both are events of one watch response.
+ */
 function goesBack(previous: Fact, { kind, position, response }: Fact): boolean {
   if (position !== previous.position) {
     return position < previous.position;

@@ -37,7 +37,7 @@ export function describeLogResult(pair: Pair): string | null {
   }
   const { facts, unit, isFinal } = call;
   const omitted = Math.max(0, facts.length - maxListedFacts);
-  // The last one says where the reader has got to.
+  // Always keep the last fact, because it shows how far the reader has got.
   const listed = facts.toSpliced(maxListedFacts - 1, omitted);
   const parts = listed.map((fact, index) => {
     const isNewKey = unit === 'offset' && fact.key !== listed[index - 1]?.key;
@@ -64,7 +64,10 @@ function describeFact(fact: Fact, unit: LogCall['unit']): string {
   }
 }
 
-/** Says what a read has at the position of an anomaly, and where it has the anomaly's entry. */
+/**
+ * Returns notes on a read: what it returned at the anomaly's position, and whether the entry that
+ * the anomaly is about is missing or at another position.
+ */
 export function logHighlights(pair: Pair, anomaly: Anomaly): string[] {
   const position = logPositionOf(anomaly);
   const call = position === null ? null : parseLogCall(pair);
@@ -77,7 +80,8 @@ export function logHighlights(pair: Pair, anomaly: Anomaly): string[] {
   const there = delivered.filter((fact) => fact.position === position);
   const entries = abbreviate(there, maxListedFacts, formatEntry).join(', ');
   const notes = [`at ${call.unit} ${position}: ${entries || 'nothing'}`];
-  // An update is delivered as separate events, so no delivery equals it.
+  // Do not search a watch's result for the entry. An update arrives as one event per key, so no
+  // single delivery equals it.
   if (message === undefined || call.unit === 'revision') {
     return notes;
   }

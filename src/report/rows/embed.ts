@@ -17,24 +17,31 @@ export interface RowSource {
   /** In seconds. Null for a row without a time. */
   readonly times: readonly (number | null)[];
   readonly rowAt: (position: number) => Row;
-  /** The positions that are always embedded, with the widest windows around them. */
+  /**
+   * The positions of the rows that prove an anomaly. They are always embedded, and get the widest
+   * windows.
+   */
   readonly cited: readonly number[];
-  /** The positions that get narrower windows, as faults and both ends of the run do. */
+  /**
+   * The positions of other rows that a finding concerns. They get narrower windows, like faults and
+   * both ends of the run.
+   */
   readonly notable: readonly number[];
   readonly faults: readonly FaultRecord[];
   readonly maxBytes: number;
 }
 
 /**
- * Limits on the browser's work, which a small size alone does not ensure: repetitive rows shrink to
- * almost nothing.
+ * These two constants limit the number of rows and their uncompressed size. The compressed size
+ * alone would not bound the browser's work, because repetitive rows shrink to almost nothing.
  */
 const minBytesPerRow = 30;
 const maxCompression = 10;
 
 /**
- * A row's rank is its distance from a cited row, and lower is better. Its distance from a notable
- * row is weighted like this, which makes those windows open later, and grow more slowly.
+ * Rows with a lower rank are kept first. A row's rank is the smaller of its distance from a cited
+ * row, and `base + perRow * distance` from a notable row. So a row that is 5 rows from a notable
+ * row ranks the same as one that is 40 rows from a cited row.
  */
 const notableRank = { base: 20, perRow: 4 };
 

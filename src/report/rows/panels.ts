@@ -21,7 +21,7 @@ import { anomalyId, listedAnomalies } from '../timeline/timeline.ts';
 import { embedRows, positionAt, type RowSource } from './embed.ts';
 import type { Row } from './row.ts';
 
-/** The most characters shown of a value or a line, and of a name such as a key. */
+/** The maximum number of characters shown of a value or a log line. */
 const maxTextLength = 2000;
 const maxNameLength = 80;
 const shortRunNs = 120e9;
@@ -225,8 +225,8 @@ The other ${omitted} are not searched here. The list marks each gap; all are in 
 }
 
 /**
- * Clients and keys are typed, because there can be thousands. The script fills in the choices of
- * the other filters.
+ * Renders a column's filter. Clients and keys get a text field, because there can be thousands.
+ * Other columns get a menu, which the page's script fills.
  */
 function filterControl(name: string, label: string): Content {
   const isTyped = name === 'client' || name === 'key';

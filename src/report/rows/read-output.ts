@@ -10,13 +10,13 @@ import { runFiles } from '../../controller/store/run-folder.ts';
 import { readLines } from '../../controller/store/stored-logs.ts';
 import type { LogLine, NodeOutput } from '../input.ts';
 
-/** The most that is held in memory. Each node gets an equal share for each stream. */
+/** These limits on the lines and characters of one stream are divided equally among the nodes. */
 const maxLines = 1_500_000;
 const maxChars = 300_000_000;
 
 /**
- * Reads what the nodes printed. A file that is unsafe or unreadable costs the report only that
- * file.
+ * Reads what the nodes printed. A file that is unreadable or unsafe, such as a symlink, is skipped
+ * and listed in `problems`.
  */
 export function readOutput(folder: string, nodes: readonly string[]): NodeOutput {
   const lines: LogLine[] = [];

@@ -12,8 +12,8 @@ export interface Row {
   /** The time at which an operation completed, or a gap ends. */
   readonly end?: number | undefined;
   /**
-   * The text of each column. `anomaly` has the anomalies that cite the row, such as `A1`, and the
-   * kinds that the row is a case of.
+   * The text of each column. `anomaly` lists the ids of the anomalies that cite the row, such as
+   * `A1`, and the kinds of anomalies that occurred in it, such as `lost`.
    */
   readonly cells: Readonly<Record<string, string | readonly string[]>>;
   /**

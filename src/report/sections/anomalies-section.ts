@@ -1,5 +1,7 @@
-// The top of an invalid run's report. A finding is a group of anomalies with one probable cause.
-// Each is explained by its best example, and the others are folded away.
+// Renders the findings at the top of an invalid run's report. A finding is a group of anomalies
+// with one probable cause. Each finding is explained by its clearest anomaly, and its other
+// anomalies are collapsed. An anomaly's *proof* is the diagram or table of the operations that show
+// it.
 
 import { plural } from '../../base/format.ts';
 import { describeRelated } from '../../checker/findings.ts';
@@ -35,14 +37,18 @@ interface AnomalyContext {
   readonly timeline: Timeline;
   readonly twoLeaders: readonly TwoLeaders[];
   readonly isBrief: boolean;
-  /** Whether any finding has a cause. An open proof would push it off the first screen. */
+  /**
+   * Whether any finding has a known cause. If so, proofs are collapsed, so that the cause is
+   * visible without scrolling.
+   */
   readonly hasCause: boolean;
 }
 
 /**
  * Renders the findings: what broke, its cause, the faults at the time, and the proof. The first
  * finding is open, and so is the first that has a cause. `explanations` are in the order of the
- * findings. `isBrief` folds more away, to leave the first screen to the nodes' lanes.
+ * findings. `isBrief` collapses more details, so that the nodes' timelines below are visible
+ * without scrolling.
  */
 export function findingsSection(
   { results, operations }: AnalyzedHistory,
@@ -78,8 +84,8 @@ ${restNote}</section>`;
 }
 
 /**
- * Explains a finding by its best example. If no cause is known and no lanes follow, the proof is
- * all there is, so it is shown at once.
+ * Explains a finding by the anomaly at `index`. The proof is expanded only if no finding has a
+ * known cause and `isBrief` is false.
  */
 function example(finding: Finding, index: number, cause: ExplanationStep | null, context: AnomalyContext): Content {
   const anomaly = context.results.anomalies[index];
@@ -111,14 +117,15 @@ interface Example {
   readonly anomaly: Anomaly;
   readonly id: string;
   readonly cause: ExplanationStep | null;
-  /** Undefined if the anomaly's operations have no times. */
+  /** The anomaly's place on the time axis. Undefined if its operations have no times. */
   readonly mark: AnomalyMark | undefined;
   /** The time of the cause, or else of the mark. */
   readonly atNs: number | undefined;
 }
 
 /**
- * The anomaly's sentence is left out if the title, the cause or the cycle already says the same.
+ * Renders the anomaly's sentence and a link to its time. The sentence is left out if the title, the
+ * cause or the diagram of a cycle already says the same.
  */
 function anomalyLine({ finding, anomaly, id, cause, mark }: Example, context: AnomalyContext): Content {
   const statement = anomaly.sentence.replace(/\.$/, '');
@@ -162,7 +169,7 @@ function timeLink(id: string, { timeline }: AnomalyContext): Content {
   return html`<a class="nowrap" href="${anomalyLink(mark, timeline.endNs)}">${id} at ${formatTime(mark.atNs)}</a>`;
 }
 
-/** The other anomalies are folded away, because they have the same cause. */
+/** Renders a finding's other anomalies. They are collapsed, because they share its cause. */
 function moreExamples(finding: Finding, indices: readonly number[], context: AnomalyContext): Content {
   const entries = indices.flatMap((index) => {
     const anomaly = context.results.anomalies[index];

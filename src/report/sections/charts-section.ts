@@ -8,8 +8,8 @@ import type { Timeline } from '../timeline/timeline.ts';
 import { citedIndices } from './cited-operations.ts';
 
 /**
- * With fewer operations than this in an average interval, rates and quantiles would only repeat the
- * single operations.
+ * A chart is drawn only if an average interval has at least this many operations. With fewer, it
+ * would add nothing to the chart of single operations.
  */
 const minPerInterval = { throughput: 2, quantiles: 10 };
 

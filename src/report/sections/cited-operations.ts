@@ -157,7 +157,7 @@ export function describeValues({ invocation, completion }: Pair, maxLength?: num
  * list contains the element that the anomaly is about.
  */
 export function resultHighlights(pair: Pair, anomaly: Anomaly): string[] {
-  // A read of a set or a list.
+  // If a read returned a set or a list, say whether it contains the anomaly's element.
   const value = pair.completion?.value;
   const element = anomaly.details?.['element'];
   if (Array.isArray(value) && (typeof element === 'number' || typeof element === 'string')) {

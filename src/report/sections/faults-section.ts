@@ -9,8 +9,8 @@ import { type FaultSpan, faultLink, momentLink, type Timeline } from '../timelin
 
 /**
  * Renders a table of the faults, with what clients noticed of each and the evidence that it took
- * effect. `map` shows the system's connections. A run lists its `episodes`, as in the terminal,
- * and folds the table away.
+ * effect. `map` shows the system's connections. If there are `episodes` (faults together with the
+ * cluster's reactions), they are listed first, and the table is collapsed.
  */
 export function faultsSection(
   { results }: AnalyzedHistory,

@@ -9,8 +9,9 @@ import { faultName } from './faults-section.ts';
 const maxLinkedFaults = 12;
 
 /**
- * Renders the faults that may have caused a finding, whose example happened at `atNs` and was
- * proven by `provenNs`. It names those that were active then, or else the nearest ones.
+ * Renders the faults that may have caused a finding: the faults that were active at `atNs`, or else
+ * the nearest ones. `atNs` is the time of the anomaly that the report shows as an example, and
+ * `provenNs` is the time of the last operation that proves it.
  */
 export function faultsAt(atNs: number, provenNs: number, finding: Finding, { bands, endNs }: Timeline): Html {
   const isActive = ({ fromNs, toNs }: FaultSpan): boolean => fromNs <= atNs && atNs <= toNs;

@@ -39,7 +39,7 @@ export function nodesSection(input: ReportInput, timeline: Timeline, episodes: r
 const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse">
 <rect width="6" height="6"/><path d="M-1,7 L7,-1 M-1,1 L1,-1 M5,7 L7,5"/></pattern></defs></svg>`;
 
-/** The keys are the CSS classes that draw the symbols. */
+/** The legend's label for each symbol in the lanes, by the CSS classes that draw the symbol. */
 const symbolLabels = {
   'role leader': 'leader',
   'role candidate': 'candidate',
@@ -55,7 +55,7 @@ const symbolLabels = {
 
 /** Explains only the symbols that the lanes have. */
 function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Html): Html {
-  // A status does not tell a follower from a candidate.
+  // Without traces, roles come from status requests, which cannot tell a follower from a candidate.
   const isTraced = [...traces.values()].some(({ lines }) => lines > 0);
   const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role follower': 'not leader' };
   const symbols = Object.entries(labels).filter(([classes]) => lanes.text.includes(`class="${classes}"`));

@@ -45,7 +45,10 @@ ${traceTable(input)}
 ${files}</details></section>`;
 }
 
-/** The run's options, with all of the system's, and with only the size of a shrunk run's script. */
+/**
+ * Returns the run's options for display. They include the system's options that were left at their
+ * defaults. A shrunk run's script is replaced by its numbers of faults and operations.
+ */
 function readableOptions({ test }: ReportInput): Readonly<Record<string, unknown>> {
   const { system, script } = test.options;
   const options: Record<string, unknown> = { ...optionsOfSpec(test.options) };

@@ -70,7 +70,7 @@ interface PartialLinearization {
   readonly steps: readonly { readonly operation: number; readonly state: string }[];
   /** The history indices of the operations that cannot come next. */
   readonly stuck: readonly number[];
-  /** The history indices of the operations with these two roles, if there are any. */
+  /** The history indices of the operations with the roles `source` and `newer`, or null. */
   readonly source: number | null;
   readonly newer: number | null;
 }

@@ -16,8 +16,9 @@ export function faultReach({ effects = [] }: FaultRecord): FaultReach {
 }
 
 /**
- * The nodes on whose lanes a fault is drawn. A ring or a bridge has no side that is cut off, and a
- * rolling restart takes no node out for its whole time.
+ * Returns the nodes on whose timelines a fault is drawn. Usually these are the nodes in `hit`,
+ * which it stopped or cut off. A ring or bridge partition and a rolling restart have no such fixed
+ * group, so for them it returns every node that one of their effects names.
  */
 export function affectedNodes({ hit = [], hub, effects = [] }: FaultRecord): ReadonlySet<string> {
   return new Set(hub === undefined && hit.length > 0 ? hit : effects.flatMap(nodesOf));

@@ -1,7 +1,8 @@
-// Reduces a node's trace to what its lane can show: a bounded number of periods and marks.
+// Reduces a node's trace to a bounded number of periods and marks for its *lane*, the node's row on
+// the report's time axis.
 //
-// A trace has the node's own clock. In all functions here, adding `offsetNs` converts its times to
-// the run's, and `endNs` is the end of the time axis.
+// A trace's times come from the node's own clock. In all functions here, adding `offsetNs` converts
+// its times to the run's, and `endNs` is the end of the time axis.
 
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
@@ -159,7 +160,8 @@ export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): La
     marks.set(slice, { kind, atNs, description, count: (marks.get(slice)?.count ?? 0) + 1 });
   }
 
-  // An installed snapshot always brings its members along, which need not have changed.
+  // Drop a membership mark that coincides with an installed snapshot. A snapshot always sets the
+  // members, even if they have not changed.
   const isImplied = (key: string): boolean =>
     key.startsWith('members') && marks.has(key.replace('members', 'installed'));
   return [...marks].filter(([key]) => !isImplied(key)).map(([, mark]) => mark);

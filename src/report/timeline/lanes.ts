@@ -1,5 +1,5 @@
-// Draws the nodes' roles over time. The lanes have no axis of their own: they lie directly below
-// the timeline (overview.ts), and have its width and its zoom.
+// Draws the nodes' roles over time, in one row (a *lane*) per node. The lanes have no axis of their
+// own: they lie directly below the timeline (overview.ts), and have its width and its zoom.
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
@@ -81,7 +81,8 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   }
 
   const segments = roleSegments(trace, offsetNs, endNs);
-  // After the last client, a trace ends because it is collected, not because its node is silent.
+  // Ignore silence after the last client operation. By then a trace ends because the harness has
+  // collected it, not because its node is unresponsive.
   const lastClientNs = input.operations.findLast(({ process }) => process !== 'nemesis')?.time ?? endNs;
   const silentRanges = silentPeriods(trace, offsetNs, endNs).filter(
     ({ fromNs }) => fromNs < lastClientNs - flushDelayNs,
@@ -102,7 +103,10 @@ ${zoomable([faultBars, roleBars, silentBars, termLabels, marks, commits])}</svg>
 /** A node that reaches less than this share of the highest commit index stands out. */
 const laggingShare = 0.95;
 
-/** Shows the highest commit index. The last one may be 0, because the run ends with a restart. */
+/**
+ * Shows a node's highest commit index, in red if it is well below `expected`. The node's last
+ * commit index would not do, because the final restart may reset it to 0.
+ */
 function commitLabel({ commits }: NodeTrace, expected: number): Html | null {
   if (commits.length === 0) {
     return null;

@@ -28,7 +28,10 @@ export function networkData(input: ReportInput, { bands, endNs }: Timeline, epis
   };
 }
 
-/** All pairs of machines, except the nodes of a service that talk only to their dependencies. */
+/**
+ * Returns the links to draw: all pairs of machines. Links between a service's nodes are left out if
+ * those nodes connected only to their dependencies.
+ */
 function usedLinks({ test: { options }, operations }: ReportInput): NetworkData['links'] {
   const arePeers = (a: string, b: string): boolean => options.nodes.includes(a) && options.nodes.includes(b);
   const hasPeerLinks =

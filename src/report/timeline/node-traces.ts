@@ -1,4 +1,5 @@
-// The two sources of the nodes' lanes: their own traces, and their responses to status requests.
+// Reads each node's roles and commit indexes over time, for the report. They come from the node's
+// own trace, or else from its responses to status requests.
 
 import { addToList } from '../../base/multimap.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
@@ -68,7 +69,7 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
       const { role, term } = value;
       const isRepeat = changes[index - 1]?.value.role === role && roles.at(-1)?.term === term;
       if (role === 'silent') {
-        // These traces have no messages, so a gap is drawn only if it is marked as a restart.
+        // Set `restarted`, because `silentPeriods` ignores other gaps in a trace without messages.
         gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
       } else if (!isRepeat) {
         roles.push({ time, boot: 0, role, term });

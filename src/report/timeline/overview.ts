@@ -15,15 +15,15 @@ const rowHeight = 17;
 const maxFullRows = 3;
 
 /**
- * Renders the timeline that stays in view. Its time axis, whose labels the page's script writes,
- * also serves the nodes' lanes below it.
+ * Renders the timeline of anomalies, faults and outages, which sticks to the top of the window. The
+ * nodes' lanes below it share its time axis, whose labels the page's script writes.
  */
 export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   const { endNs, bands, ticks } = timeline;
   const rows = bands.reduce((count, { row }) => Math.max(count, row + 1), 0);
   const faultHeight = rowHeight * Math.min(1, maxFullRows / rows);
 
-  // There may be a thousand ticks, so they share one path.
+  // Each anomaly is a tick mark. There may be a thousand, so they share one SVG path.
   const lines = ticks.map(({ atNs }) => `M${percent(atNs, endNs)} 0v1`).join('');
   const anomalies = html`<svg viewBox="0 0 100 1" preserveAspectRatio="none"><path class="ticks" d="${lines}"/></svg>`;
   const faultBars = bands.map((band) => faultBar(band, faultHeight, endNs));

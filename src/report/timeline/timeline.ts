@@ -66,7 +66,7 @@ export interface AnomalyMark {
 
 /**
  * Each of these kinds of fault has the same colour in every report: `--fault-0` in the stylesheet,
- * and so on. All others share the last one.
+ * and so on. All other kinds share one more colour.
  */
 const colouredKinds = 'partition kill pause network clock power disk membership transfer restart upgrade'.split(' ');
 
@@ -174,7 +174,8 @@ function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[]
         continue;
       }
 
-      // A finding names the operation that went wrong only for the anomalies of its own kind.
+      // `finding.operations` has the operation that went wrong for anomalies of the finding's own
+      // kind. For a related anomaly, use its last operation.
       const culpritIndex = anomaly.kind === finding.kind ? finding.operations[rank] : anomaly.operations.at(-1);
       const culprit = culpritIndex === undefined ? undefined : operations[culpritIndex];
       marks.push({ id: anomalyId(anomalyIndex), anomaly, firstNs, lastNs, atNs: culprit?.time ?? firstNs });

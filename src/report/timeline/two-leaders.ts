@@ -52,7 +52,7 @@ export function findLeaderships({ traces, test }: ReportInput, endNs: number): L
     const silences = silentPeriods(trace, offsetNs, endNs);
     const segments = roleSegments(trace, offsetNs, endNs).filter(({ role }) => role === 'leader');
     return segments.flatMap(({ term, fromNs, toNs }) => {
-      // A node claims nothing while it is silent, but may go on leading afterwards.
+      // Split the period wherever the node was unresponsive, because it did not act as leader then.
       const breaks = silences.filter((silence) => silence.toNs > fromNs && silence.fromNs < toNs);
       const name = term === null ? node : `${node} (term ${term})`;
       return [fromNs, ...breaks.map((silence) => silence.toNs)]
