@@ -33,7 +33,7 @@ export interface ChaosResult {
   readonly details: RunsResult;
   /**
    * Throws a ChaosError unless the verdict is valid. Its message has the failure, its cause if one
-   * is known, and the report's path. It also has the property `shrunk`.
+   * is known, and the report's path. The error also has the property `shrunk`.
    */
   assertValid(): void;
 }
@@ -52,7 +52,10 @@ export function summarize(details: RunsResult): Summary {
   return summarizeSeries('runs' in details ? details : { status: details.status, runs: [details] });
 }
 
-/** `fallback` applies if none of the runs has the overall status. */
+/**
+ * Summarizes a series by its worst run. `fallback` supplies the summary and the seed if that run is
+ * not among `series.runs`.
+ */
 function summarizeSeries(series: SeriesResult, fallback = { summary: '', seed: 0 }): Summary {
   const valid = validityOf(series.status);
   const worst = worstRun(series);

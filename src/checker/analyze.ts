@@ -94,8 +94,8 @@ function buildResults(
   }
   const findings = groupFindings(anomalies, all, faults, overview);
 
-  // The summary shortens its example before it adds the refusal, so it needs the original
-  // sentences.
+  // The summary needs the anomalies without the note from `withRefusals`, because it first shortens
+  // its example to one sentence, and then appends that note itself.
   const plainAnomalies = sortRootCausesFirst(Object.values(plainResults).flatMap((result) => result.anomalies));
   const summary =
     valid === false && findings.length > 0
@@ -192,7 +192,7 @@ function summarizeFindings(findings: readonly Finding[], anomalies: readonly Ano
 
   const parts = [asSentence(first.title)];
   if (example !== undefined) {
-    // The sentence of a rule may begin in lower case. A node's name, such as n1, must stay so.
+    // Capitalize the violation's first word, unless it is a node's name, such as n1.
     const violation = cause?.sentence.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
     parts.push(violation ?? firstSentence(example.sentence), describeRefusal(example, overview));
   }
@@ -222,8 +222,8 @@ export function checkRunSanity(history: readonly Operation[], faults: readonly F
 }
 
 /**
- * Like `checkRunSanity`, but for a history that has already been read. Only a valid `progress` has
- * confirmed the minimum of successes.
+ * Like `checkRunSanity`, but for a history that has already been read. If the `progress` checker
+ * ran and did not pass, the reason does not claim that enough operations succeeded.
  */
 function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], progress?: CheckerResult): CheckerResult {
   const effective = faults.filter((fault) => fault.effective);
@@ -244,8 +244,9 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
     return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
   }
 
-  // A swarm delays writes and fails stubs without knowing whether the workload writes with SQL or
-  // reaches a stub. The results warn if it does not.
+  // Delayed SQL writes and errors from stubbed services need not take effect, because a swarm
+  // injects them without knowing whether the workload uses SQL or a stub. The results only warn
+  // about them.
   const needsEffect = faults.some((fault) => !hasOnly(fault, ({ kind }) => kind === 'delaying' || kind === 'failing'));
   if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);

@@ -1,8 +1,9 @@
 // Tells what a cluster did about each fault, for the terminal and the report.
 //
-// An *episode* is one fault, or all faults of a hard case, together with its aftermath. It depends
-// only on the operations from its start on, so a run can tell it from the tail of its history.
-// An operator's action is no episode, unless a fault interrupts it.
+// An *episode* is one fault, or all faults of a hard case (a scripted sequence of faults), together
+// with its *aftermath*: the time after healing in which the nodes catch up. An episode depends only
+// on the operations from its start on, so it can be computed during a run from the tail of the
+// history. An operator's action, such as a snapshot, is an episode only if a fault interrupts it.
 
 import { binarySearch } from '../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../base/format.ts';
@@ -20,10 +21,15 @@ export interface Episode {
   /** The history index of its first operation. */
   readonly index: number;
   readonly startNs: number;
-  /** The end of its aftermath, after which nothing changes it. Infinity until it is healed. */
+  /**
+   * The end of the aftermath, when the episode becomes final. Infinity while a fault is unhealed.
+   */
   readonly endNs: number;
   readonly isHardCase: boolean;
-  /** Episodes of the same kind repeat a nemesis and its effects, or a case and its outcome. */
+  /**
+   * A key for recognizing repeats. Episodes share it if they have the same nemesis and effects, or
+   * the same hard case and outcome.
+   */
   readonly kind: string;
   /** Such as `isolate the leader n5`. */
   readonly title: string;
@@ -31,7 +37,10 @@ export interface Episode {
   readonly outcome: string;
   /** Indices into the history's faults. */
   readonly faults: readonly number[];
-  /** The time until a leader that it hit was replaced, if a majority was free to do so. */
+  /**
+   * The time until a new leader was elected. Null unless the first fault hit the leader and left a
+   * majority, and the election came before the next change of faults.
+   */
   readonly failoverNs: number | null;
   /** The longest time in which clients waited and no operation succeeded. */
   readonly stallNs: number;
@@ -40,7 +49,7 @@ export interface Episode {
 /** An aftermath ends earlier if the nodes have caught up, or the next episode begins. */
 const maxAftermathNs = 3e9;
 const minToldStallNs = 1e9;
-/** The outcome of a hard case is extended only while it still fits on its line. */
+/** Notes on how nodes caught up are added to a hard case's outcome only within this length. */
 const maxAccountChars = 88;
 const never = Number.POSITIVE_INFINITY;
 
@@ -50,7 +59,7 @@ interface Group {
   readonly first: FaultRecord;
   readonly hardCase: HardCaseRecord | undefined;
   readonly hit: readonly string[];
-  /** When its first fault was healed, or joined by the second. */
+  /** When the first fault's healing began or the second fault started, whichever came first. */
   readonly changeNs: number;
   /** When the healing of its last fault began, and when it was complete. */
   readonly stopNs: number;
@@ -62,7 +71,8 @@ type Reaction = HarnessEvent<'reaction'>;
 /** Returns the episodes of a run's history, or of a tail of it, in the order of their start. */
 export function findEpisodes(history: readonly Operation[], traits = traitsOf(history)): Episode[] {
   const events = history.filter(({ process }) => process === 'nemesis');
-  // Without an invocation, the remains of earlier faults would be read as those of Jepsen.
+  // A tail without a nemesis invocation has no new fault. `extractFaults` would mistake it for a
+  // Jepsen history, whose nemesis records no invocations.
   const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
   const reactions = eventsOf(events, 'reaction');
   const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
@@ -76,7 +86,8 @@ export function findEpisodes(history: readonly Operation[], traits = traitsOf(hi
     const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
     const during = between(reactions, startNs, endNs);
 
-    // Unless this fault hit the leader, a later one is the more likely cause of an election.
+    // Unless this fault hit the leader, attribute elections to it only until the next episode
+    // begins.
     const ownUntilNs = hitsLeader(first) ? endNs : nextStartNs(startNs);
     const elections = between(during, startNs, ownUntilNs).filter(({ value }) => value.kind === 'elected');
     const electedNs = elections[0]?.time ?? never;
@@ -143,7 +154,10 @@ function titleOf(first: FaultRecord, hardCase: HardCaseRecord | undefined): stri
   return hardCase === undefined ? faultTitle(first) : `hard case: ${hardCase.title}`;
 }
 
-/** Names the episodes that these faults belong to, with the titles and times of their own lines. */
+/**
+ * Names the episodes that the faults at `indices` belong to, with the same titles and times as in
+ * the terminal's list of episodes.
+ */
 export function nameEpisodes(
   { faults, hardCases = [] }: Pick<Results, 'faults' | 'hardCases'>,
   indices: readonly number[],
@@ -190,7 +204,8 @@ function describeOutcome(
   { counts, stallNs }: ClientsView,
 ): string {
   const { hardCase, first } = group;
-  // A hard case keeps clients waiting on purpose, and has its own account of the elections.
+  // For a hard case, mention neither waiting clients, which are intended, nor elections, which its
+  // `outcome` already describes.
   if (hardCase !== undefined) {
     const { reached, outcome } = hardCase;
     const withRepairs = [outcome, ...describeRepairs(group, during)].join('; ');
@@ -232,7 +247,10 @@ function describeAction({ action }: FaultRecord): string | undefined {
   );
 }
 
-/** Only a failover is timed from the fault's start, as in the verdict's line. */
+/**
+ * Describes an episode's elections. A failover is timed from the start of the fault, like the run's
+ * "slowest failover". An election after healing is timed from the start of healing.
+ */
 function describeElections(
   { first, stopNs }: Group,
   [election, ...later]: readonly Reaction[],
@@ -249,7 +267,8 @@ function describeElections(
 }
 
 function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reaction[]): string[] {
-  // In a ring or a bridge, any node may have lost its link to the leader.
+  // Count only the nodes that the faults hit. In a ring or bridge partition (which has a `hub`),
+  // count all nodes, because any of them may have lost its link to the leader.
   const repairs = during.filter(
     ({ time = 0, value }) => time >= stopNs && (first.hub !== undefined || hit.includes(value.node)),
   );
@@ -269,7 +288,7 @@ function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reactio
   return [...discarded, `${names(catchUps)} ${caughtUp}`];
 }
 
-/** Tenths of a second, unless that would be zero. */
+/** Formats a duration in tenths of a second, or in milliseconds if it would round to zero. */
 export function formatWait(ns: number): string {
   return ns < 0.05e9 ? formatDuration(Math.ceil(ns / 1e6) * 1e6) : formatElapsed(ns);
 }

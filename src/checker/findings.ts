@@ -24,9 +24,9 @@ const livenessRules = [
 ];
 
 /**
- * Kinds of anomalies that are views of one defect, each list beginning with the kind that best
- * explains the rest. A kind that is not listed, such as that of a user's invariant, is a family of
- * its own.
+ * A *family* lists the kinds of anomalies that are symptoms of one defect, beginning with the kind
+ * that best explains the rest. A kind that is not listed, such as that of a user's invariant, is a
+ * family of its own.
  */
 const families: Readonly<Record<string, readonly string[]>> = {
   loss: ['not-resumed', 'lost', 'vanished', 'torn-transaction'],
@@ -44,7 +44,8 @@ const families: Readonly<Record<string, readonly string[]>> = {
     'nonmonotonic-poll',
   ],
   staleness: ['stale-read', 'stale', 'nonlinearizable'],
-  // A replica that is behind must not serve a linearizable read, so a stale one is another defect.
+  // This is separate from `staleness`: lag does not explain a stale read, because a replica that is
+  // behind must not serve linearizable reads at all.
   'non-convergence': ['not-converged'],
   isolation: [
     'incompatible-order',
@@ -79,7 +80,10 @@ const families: Readonly<Record<string, readonly string[]>> = {
   protocol: protocolRules,
 };
 
-/** The families that follow from another one, unless they began before it. */
+/**
+ * Maps a family to the families that it can cause. They join its finding, unless they began before
+ * it did.
+ */
 const consequences: Readonly<Record<string, readonly string[]>> = {
   loss: ['order', 'staleness', 'non-convergence', 'isolation', 'sessions'],
   isolation: ['sessions'],
@@ -167,7 +171,8 @@ export function groupFindings(
   return findings;
 }
 
-// Findings are stored as they are, and the marks of all their related kinds would bloat the file.
+// Remembers the collector behind each list of findings, for `marksOf`. It is not a field of the
+// findings, because they are written to results.json, which all the marks would bloat.
 const collectors = new WeakMap<readonly Finding[], AnomalyCollector>();
 
 /**
@@ -191,8 +196,8 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
   const kind = kinds[0]!;
   const others = kinds.slice(1);
 
-  // Each transaction anomaly is a wrong result of its own, rather than another view of the same
-  // one.
+  // Transaction anomalies of different kinds are added up, because each is a separate wrong result.
+  // In other families, several kinds may describe the same wrong result.
   const countedKinds = isIsolation(kind) ? [kind, ...others.filter(isIsolation)] : [kind];
   const count = countedKinds.reduce((sum, counted) => sum + all.count(counted), 0);
   const totalNote = countedKinds.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
@@ -226,13 +231,15 @@ function collectProofs(kinds: readonly string[], { listed, all, overview }: Evid
       const isUnreadLoss = kind === 'lost' && lastIndex !== undefined && all.marks(kind).includes(lastIndex);
       return isUnreadLoss || kind === 'hang' ? [...operations, overview.times.length - 1] : operations;
     });
-  // The proof of a stale read ends with its mark, which the unlisted ones have too.
+  // Unlisted stale reads have only a mark. That suffices here, because the mark is the last
+  // operation of the proof.
   const staleReads = kinds.includes('stale-read') ? all.marks('stale-read') : [];
   return [...proofs, ...staleReads.map((mark) => [mark])];
 }
 
 /**
- * A later fault can lose or repeat an earlier write, so the whole proof must precede the faults.
+ * Whether an anomaly occurred before the first fault. All operations of its proof must precede that
+ * fault, because a later fault can lose or repeat an earlier write.
  */
 function precedesFaults(proof: readonly number[], { faults, overview }: Evidence): boolean {
   const isBeforeFaults = (index: number): boolean =>
@@ -316,12 +323,15 @@ function isIsolation(kind: string): boolean {
   return familyOf(kind) === 'isolation';
 }
 
-/** The name for any one of a finding's marks. Those of transactions may be of several kinds. */
+/**
+ * Returns the label for a finding's marks on a timeline: its kind, or a general term if it combines
+ * several kinds of transaction anomalies.
+ */
 export function markKind({ kind, related = {} }: Finding): string {
   return isIsolation(kind) && Object.keys(related).some(isIsolation) ? 'transaction anomaly' : kind;
 }
 
-/** Strips the order that a cycle needs from its kind: `G-single-realtime` is a `G-single`. */
+/** Strips the suffix `-process` or `-realtime`: `G-single-realtime` is a `G-single`. */
 function baseKind(kind: string): string {
   return kind.replace(/-(process|realtime)$/, '');
 }
@@ -329,12 +339,16 @@ function baseKind(kind: string): string {
 /** One read can have many anomalies of these kinds: one for each element, range or partition. */
 const kindsOfReads = ['stale', 'gap', 'poll-skip', 'went-back', 'nonmonotonic-poll'];
 
-/** A title counts what it names, such as reads or replicas, rather than their anomalies. */
+/**
+ * Returns a finding's title. Its number counts the things that the title names, such as reads or
+ * replicas, each of which may have several anomalies.
+ */
 function countedTitle(kind: string, { listed, all, overview: { acknowledged } }: Evidence): string {
   const count = all.count(kind);
   const examples = listed.filter((anomaly) => anomaly.kind === kind);
 
-  // Each checker, and each key, may report the same replica. Only listed anomalies name theirs.
+  // Count distinct replicas, because each checker and each key may report the same one. Unlisted
+  // anomalies do not name their replica, so the count may be a lower bound.
   if (kind === 'not-converged' && count > 1) {
     const nodes = examples.flatMap((anomaly) => anomaly.nodes ?? []);
     const title = titleOf(kind, Math.max(1, new Set(nodes).size), acknowledged);
@@ -356,7 +370,8 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
   if (kind === 'no-recovery') {
     return 'The system did not recover after the faults were healed';
   }
-  // After one divergence, every later read of a session may count, so the number says little.
+  // This title has no count, because one violation can make every later read of a session an
+  // anomaly.
   if (familyOf(kind) === 'sessions') {
     return `A session guarantee was violated (${kind})`;
   }

@@ -1,6 +1,7 @@
 // The names of Raft's invariants, and the `protocol` checker. The checker does not apply the rules:
-// monitors (src/raft-rules) do, and record each violation in the history. The two rules at the end
-// are here because they also apply to the `status` of any system.
+// monitors (src/raft-rules) do, and record each violation in the history. Only
+// `checkElectionSafety` and `checkDurableVote` are implemented here, because they also apply to the
+// status responses of any system.
 
 import { plural } from '../base/format.ts';
 import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
@@ -108,7 +109,10 @@ export const protocolRules = [
   'handover',
 ] as const;
 
-/** Outputs quote these beside the names. `ProtocolRule` has the full definitions. */
+/**
+ * A short form of each rule, which is printed beside its name. `ProtocolRule` has the full
+ * definitions.
+ */
 const ruleSummaries: Readonly<Record<ProtocolRule, string>> = {
   'election-safety': 'a term must have at most one leader',
   'one-vote': 'a node must vote only once in a term',
@@ -219,7 +223,10 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
   return { valid: true, reason, anomalies, hasCaveat: Boolean(traces?.incomplete.length) || undefined };
 }
 
-/** `missingEvents` lists for each rule the events that it needs and the traces lack. */
+/**
+ * Says why the traces could not be checked, or returns undefined if they could. `missingEvents`
+ * lists for each rule the events that it needs and the traces lack.
+ */
 function whyUncheckable({ problems = [], missingEvents }: CheckedTraces): string | undefined {
   if (problems.length > 0) {
     return problems[0];

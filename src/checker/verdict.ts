@@ -67,7 +67,7 @@ export type CheckOutcome = Validity | 'untested';
 
 export const checkMarks = { true: '✓', false: '✗', unknown: '?', untested: '–' } as const;
 
-/** How every output shows and counts a check. */
+/** Returns a check's verdict, or `untested` if it is valid only because it had nothing to test. */
 export function checkOutcome({ valid, untested }: CheckerResult): CheckOutcome {
   return valid === true && untested === true ? 'untested' : valid;
 }
@@ -80,13 +80,14 @@ export interface FaultRecord {
   readonly description: string;
   /** This sentence says what was done. The default is the nemesis and the description. */
   readonly title?: string | undefined;
-  /** Makes the title together with the nodes in `hit`, as in `isolate n1`. */
+  /** If set, the title is this verb followed by the nodes in `hit`, as in `isolate n1`. */
   readonly verb?: string | undefined;
   /** Its effects on the cluster. Absent or empty for the faults of other tools. */
   readonly effects?: readonly FaultEffect[] | undefined;
   /**
-   * Set if counters prove that it touched no packet, request or disk call, so that it excuses
-   * nothing. A fault that is merely not `effective` may have had an effect that nobody saw.
+   * Set if counters prove that the fault touched no packet, request or disk call, so that it cannot
+   * excuse a failure. A fault that is merely not `effective` may have had an effect that nobody
+   * saw.
    */
   readonly unnoticed?: true | undefined;
   /** The unsynced writes that each node has lost or torn, in this power cut and earlier ones. */
@@ -107,14 +108,17 @@ export interface FaultRecord {
    * expected to make progress. Absent for Jepsen's faults, which do not say.
    */
   readonly leavesQuorum?: boolean;
-  /** The operator's action that it ran. */
+  /** Set if the nemesis ran an operator's action, such as a snapshot. */
   readonly action?:
     | {
         readonly name: string;
         readonly node: string;
         /** Null if the action succeeded, and absent if it was interrupted. */
         readonly error?: string | null | undefined;
-        /** The fault inside it, such as `kill`, and whether that came at its breakpoint. */
+        /**
+         * The fault to inject during the action, such as `kill`. `reached` says whether the node
+         * reached the breakpoint at which that fault was planned.
+         */
         readonly fault?: string | undefined;
         readonly reached: boolean;
         /** That breakpoint in a few words, such as `before rename /data/db`. */
@@ -171,8 +175,8 @@ export interface Finding {
    */
   readonly count: number;
   /**
-   * The counts of the other kinds of anomalies that go with them: their consequences, and the
-   * violated invariant behind them.
+   * The counts of the finding's other kinds of anomalies: the consequences of `kind`, and the
+   * violated invariant behind it.
    */
   readonly related?: Readonly<Record<string, number>> | undefined;
   /**
@@ -191,14 +195,15 @@ export interface Finding {
    */
   readonly faults: readonly number[];
   /**
-   * If `faults` is empty: the effective faults between the first and the last operation of the best
-   * example, or else the last one before it. If only the final power cut brought the finding
-   * about, they are the faults that were active during its operations.
+   * The faults that may be to blame if `faults` is empty. With `between`, they were active between
+   * the first and the last operation of the first anomaly. With `before`, it is the last fault
+   * before that anomaly. With `final-power-cut`, the finding appeared only after that cut, and the
+   * faults were active during the finding's operations.
    */
   readonly nearby?:
     | { readonly when: 'between' | 'before' | 'final-power-cut'; readonly faults: readonly number[] }
     | undefined;
-  /** Set if the run has faults, but one of the anomalies occurred before the first. */
+  /** Set if the run has faults, but one of the anomalies occurred before the first fault. */
   readonly precedesFaults?: boolean | undefined;
 }
 
@@ -288,7 +293,7 @@ export interface Results {
   readonly anomalies: readonly Anomaly[];
   readonly findings: readonly Finding[];
   readonly faults: readonly FaultRecord[];
-  /** Absent if the run played none. */
+  /** Absent if the run attempted no hard case. */
   readonly hardCases?: readonly HardCaseRecord[] | undefined;
   readonly outages: readonly Outage[];
   /** All errors of clients, the most frequent first. Absent for the built-in node. */
@@ -298,7 +303,10 @@ export interface Results {
    * cluster lacks. Absent for imported histories.
    */
   readonly warnings?: readonly string[];
-  /** The kind of server that simulated each dependency with a choice, such as `db: installed`. */
+  /**
+   * For each dependency that several kinds of server can simulate, the kind that this run used,
+   * such as `db: installed`.
+   */
   readonly servers?: readonly string[] | undefined;
   /**
    * The situations that the run did not reach, such as a snapshot, each with the way to reach it.
@@ -358,7 +366,9 @@ export function lastOutputLine(output: string): string | null {
   return line === undefined ? null : line.trim().replace(timestampOrPeriod, '');
 }
 
-/** The names of these kinds do not explain themselves after a number. */
+/**
+ * Nouns for the kinds of anomalies whose names would be unclear after a number, as in `3 realtime`.
+ */
 const anomalyNouns: ReadonlyMap<string, readonly [one: string, several?: string]> = new Map([
   ['lost', ['lost write']],
   ['stale-read', ['stale read']],

@@ -77,7 +77,8 @@ function notTestedByAnyRun({ runs }: SeriesResult): Note[] {
   if (first === undefined) {
     return [];
   }
-  // Only the runs that planned an unavailable fault list it.
+  // Collect the faults that this machine cannot inject from all runs, because a run lists only
+  // those that it had planned.
   const unavailable = runs.flatMap((run) => ('folder' in run ? unavailableNames(run) : []));
   const common = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
   const notTested = [...new Set([...unavailable, ...common])];
@@ -87,8 +88,8 @@ function notTestedByAnyRun({ runs }: SeriesResult): Note[] {
 const maxPrintedSeeds = 10;
 
 /**
- * Prints the counts, one line for each failure, and last the failure to look at: the shrunk one, if
- * there is one.
+ * Prints a swarm's counts and its groups of failures. Then prints one failed run in full: the
+ * shrunk run, if there is one.
  */
 function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   const { status } = swarm;
@@ -171,8 +172,8 @@ function describeTested({ situations, firstSeed, livenessChecked, verified }: Sw
 }
 
 /**
- * Errors are routine while a replicated system has faults. So if it is valid, only those are listed
- * that point to a line of the user's code.
+ * Lists the clients' errors. Errors are routine while a replicated system has faults, so a valid
+ * swarm of such a system lists only errors that point to a line of the user's code.
  */
 function swarmErrorNotes({ status, errors, kind }: SwarmResult): Note[] {
   if (status !== exitStatus.valid) {
@@ -211,8 +212,9 @@ function seedsOf(runs: readonly SwarmRunResult[]): string {
 }
 
 function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, notValid, runs }: SwarmResult): void {
-  // One failure is shown in full, if possible a stored one, which has a report. Invalid runs get a
-  // group for each signature, and the others a line each.
+  // One failed run is shown in full, if possible a stored run, because it has a report. Invalid
+  // runs are grouped by signature, which identifies a failure across runs. Runs that ended in an
+  // error get a line each.
   const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
   const shown = shownRunOf({ status, runs }) ?? failures.find(({ valid }) => valid === false) ?? failures[0];
   const invalid = failures.filter(({ valid }) => valid === false).sort((a, b) => a.seed - b.seed);

@@ -7,8 +7,8 @@ import { type Note, printDigest, printNotes, printReportPath, printVerbatim } fr
 import type { Terminal } from './terminal.ts';
 
 /**
- * Prints a run, up to the path of the report that explains it. Its error has been printed as it
- * ended.
+ * Prints a run's result, ending with the path of its report. It does not print the run's error, if
+ * any, because that was printed when the run ended.
  */
 export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
   if (!('folder' in run)) {

@@ -1,4 +1,4 @@
-// The port between the harness and the system under test: a cluster that takes faults. Start with
+// The port through which the harness controls the nodes of a system and injects faults. Start with
 // `Cluster`, near the end. The interfaces before it each inject one family of faults, and report
 // the evidence that a fault took effect.
 //
@@ -271,14 +271,14 @@ export interface ClockFaults {
   read(node: string): Promise<{ readonly nowNs: number; readonly wallMs: number } | null>;
 }
 
-/** The numbers of writes that have waited before they ran, and before they committed. */
+/** The numbers of SQL writes that were delayed before they ran, and before they committed. */
 export type LateWriteCounts = Readonly<Record<WriteDelay['before'], number>>;
 
 /** Delays the SQL writes of databases. */
 export interface DatabaseFaults {
   /**
-   * Makes writes on these nodes wait until `heal` is called for the same fault. An operation loses
-   * less than half of its timeout to that.
+   * Makes writes on these nodes wait until `heal` is called for the same fault. The delays take up
+   * less than half of an operation's timeout.
    */
   delayWrites(fault: string, nodes: readonly string[]): void;
   heal(fault: string): LateWriteCounts;
@@ -448,9 +448,12 @@ export interface Cluster {
   readonly addresses: AddressFaults | null;
   readonly pods: PodFaults | null;
   readonly databases: DatabaseFaults | null;
-  /** Null for Compose services and Kubernetes pods. */
+  /**
+   * Wipes a node's disk or changes its files, and keeps it down meanwhile. Null for Compose
+   * services and Kubernetes pods.
+   */
   readonly maintenance: Maintenance | null;
-  /** Null if the nodes' system calls are not intercepted. */
+  /** Stops nodes at chosen system calls or output. Null if system calls are not intercepted. */
   readonly breakpoints: Breakpoints | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
@@ -482,8 +485,8 @@ export interface Cluster {
    */
   readonly restartsNodes?: true;
   /**
-   * Returns the nodes whose machine the clients cannot reach, whatever their program does. Absent
-   * if they are on this machine.
+   * Returns the nodes whose machine is unreachable for clients, whether or not the node's program
+   * is running. Absent if the nodes run on the local machine.
    */
   unreachableNodes?(): Promise<readonly string[]>;
 

@@ -1,11 +1,15 @@
-// Reads how the operator's actions went. One that fails is no anomaly, but it tests nothing.
+// Reads the outcomes of operator actions, such as snapshots and membership changes, from a history.
+// A failed action is no anomaly, but it tests nothing. A fault can be injected *inside* an action,
+// when the node reaches a *breakpoint* such as a certain system call.
 
 import { plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
 
-/** Reads the action of a fault, if it has one, from the two records of its injection. */
+/**
+ * Reads the action from the nemesis operation that starts a fault. Undefined if it ran no action.
+ */
 export function readAction(invocation: Operation, completion: Operation | null): FaultRecord['action'] {
   const { name, node, fault, point } = recordOf(recordOf(invocation.value)['action']);
   if (typeof name !== 'string') {
@@ -22,12 +26,15 @@ export function readAction(invocation: Operation, completion: Operation | null):
   };
 }
 
-/** An action is recorded as faults are, but it is a fault only if one was injected inside it. */
+/**
+ * Whether a record is an action without a fault inside it. Such actions are stored as
+ * `FaultRecord`s too, but do not count as faults.
+ */
 export function isPlainAction({ action }: FaultRecord): boolean {
   return action !== undefined && action.fault === undefined;
 }
 
-/** Counts the two apart, as in `11 faults and 90 operator actions`. */
+/** Counts faults and actions separately, as in `11 faults and 90 operator actions`. */
 export function countFaultsAndActions(records: readonly FaultRecord[]): string {
   const actions = records.filter(isPlainAction).length;
   const faults = plural(records.length - actions, 'fault');

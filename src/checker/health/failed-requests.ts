@@ -1,5 +1,5 @@
-// The operations that ended in an error, each joined with what its server knows about it, and
-// their grouping for summaries.
+// Collects the operations that ended in an error, adds what the server logged about each, and
+// groups equal errors for summaries.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
@@ -26,7 +26,10 @@ export interface ServerError {
   readonly database?: DatabaseError | undefined;
   /** The summary of a stack trace that the program logged with the response. */
   readonly logged?: string | undefined;
-  /** The user's innermost line in that trace, or else the line that sent the response. */
+  /**
+   * The innermost line of the user's code in that stack trace, or else the line that sent the
+   * response.
+   */
   readonly source?: string | undefined;
 }
 
@@ -47,9 +50,15 @@ export interface Request {
 export interface FailedRequest extends Request {
   /** `status` is a 5xx or a malformed response. `other` is a 4xx, a refusal or an unknown error. */
   readonly kind: 'status' | 'connection' | 'timeout' | 'other';
-  /** The client's error, followed by the server's. It is for people and for `expectedErrors`. */
+  /**
+   * The client's error, followed by the server's. It is shown to users, and matched against the
+   * system's `expectedErrors`.
+   */
   readonly message: string;
-  /** Patterns start from this, because a secret is not recognized once its digits are replaced. */
+  /**
+   * The message without secrets. `messagePattern` starts from it, because a secret could no longer
+   * be recognized after its digits have been masked.
+   */
   readonly redactedMessage: string;
   readonly status: number | undefined;
   readonly sqlState: string | undefined;
@@ -85,7 +94,7 @@ export function failedRequests(
 
     const { status } = error;
     const { logged, database, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
-    // An error page says little, at great length.
+    // Drop the body of an HTML error page, which is long and says little.
     const text = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
     const omitsStatus =
       request.completion.type === 'info' && status !== undefined && !text.includes(`status ${status}`);
@@ -103,7 +112,7 @@ export function failedRequests(
   });
 }
 
-/** Appends an error to a message, unless that quotes it already. */
+/** Appends an error to a message, unless the message quotes it already. */
 function withDetail(message: string, label: string, error = ''): string {
   return message.includes(error.replace(/^.*?: /, '')) ? message : `${message}; ${label} ${error}`;
 }
@@ -152,7 +161,10 @@ function shortMessage(
   return line.replace(/^(.{150}).{10,}(.{80})$/, '$1…$2');
 }
 
-/** Users copy their `expectedErrors` from an anomaly, a summary or the results, so all match. */
+/**
+ * Whether a failure matches one of the system's `expectedErrors`. The full, shortened and masked
+ * forms of its message are all tried, because users may have copied any of them from an output.
+ */
 export function isExpected(failure: FailedRequest, patterns: readonly Pick<RegExp, 'source' | 'flags'>[]): boolean {
   return patterns.some(({ source, flags }) =>
     [failure.message, shortMessage(failure), messagePattern(failure)].some((text) =>
@@ -166,7 +178,8 @@ export function isExpected(failure: FailedRequest, patterns: readonly Pick<RegEx
  * of the final restart in the history, or -1 if there was none.
  */
 export function groupErrors(failures: readonly FailedRequest[], restartIndex: number): ErrorGroup[] {
-  // This failure only tells the workload that the client lacks `readEnd` or `watchFromNow`.
+  // Leave out the calls by which a workload discovers that the client lacks the optional methods
+  // `readEnd` and `watchFromNow`.
   const isProbe = ({ f, error }: Operation) => ['read-end', 'watch'].includes(f) && error?.code === 'not-supported';
   return mergeErrors(
     failures
@@ -204,10 +217,16 @@ export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 
   return source === undefined ? message : `${message} (at ${source})`;
 }
 
-/** Errors are routine while a replicated system has faults, so few of them are worth a line. */
+/**
+ * How many groups of errors are listed. A replicated system gets fewer, because its errors are
+ * routine during faults.
+ */
 const maxListedErrors = { service: 12, replicated: 3 };
 
-/** A line for each group. Those of 5xx responses come first, since faults alone cause the rest. */
+/**
+ * Returns a line for each group. 5xx responses come first, because other errors, such as timeouts,
+ * are usually direct effects of faults.
+ */
 export function describeErrors(
   groups: readonly (ErrorGroup & { readonly seed?: number })[] = [],
   kind: keyof typeof maxListedErrors = 'service',

@@ -1,5 +1,5 @@
 // Says what a run did not test: nodes and leaders that no fault hit, and states that it never
-// reached. None of this changes the verdict. It tells the user how much a valid one means.
+// reached. None of this changes the verdict. It tells the user how much a valid verdict means.
 
 import { addToSet } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
@@ -24,7 +24,7 @@ const faultVerbs: Readonly<Record<string, string>> = {
 export const rolePollMs = 500;
 export const roleTimeoutMs = 1000;
 
-/** Describes a report, such as `leader in term 3, with commit index 55`. */
+/** Describes a node's reported role, such as `leader in term 3, with commit index 55`. */
 export function describeRole({ role, term, commitIndex }: NodeRole): string {
   const inTerm = term === null ? '' : ` in term ${term}`;
   const committed = commitIndex == null ? '' : `, with commit index ${commitIndex}`;
@@ -66,7 +66,10 @@ export function coverageWarnings(
   return [...actionWarnings(faults), ...sentences];
 }
 
-/** Names the nodes, and the leader, that no effective fault of a kind hit: one sentence a kind. */
+/**
+ * Returns a sentence for each kind of fault that never hit some nodes, or never hit the leader.
+ * Only faults that took effect count.
+ */
 export function missedTargets(
   nodes: readonly string[],
   faults: readonly FaultRecord[],
@@ -77,7 +80,8 @@ export function missedTargets(
   return kinds.flatMap((nemesis) => {
     const effective = faults
       .filter((fault) => fault.nemesis === nemesis && fault.effective)
-      // A bridge or a ring has no side that is cut off, so every node that lost a link counts.
+      // A bridge or ring partition has no side that is cut off, so every node that lost a link
+      // counts.
       .map((fault) => ({ ...fault, hit: fault.hub === undefined ? (fault.hit ?? []) : nodesWith(fault, 'cut') }));
     const hit = new Set(effective.flatMap((fault) => fault.hit));
     // Some faults, such as a leadership transfer, do not target particular nodes, so there are no
@@ -129,8 +133,8 @@ function uncuttableLinks(history: readonly Operation[]): readonly string[] {
 }
 
 /**
- * Lists what a run did not reach, each with the way to reach it. Most of it applies only to a
- * cluster whose roles were polled.
+ * Lists the situations that a run did not reach, such as a leader change, each with advice on how
+ * to reach it. Most apply only if the harness polled the nodes' roles.
  */
 export function notTried(history: readonly Operation[], finalRestart = 'none'): { subject: string; line: string }[] {
   const polledNodes = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));

@@ -12,7 +12,7 @@ const powerAdvice =
   'All nodes lost their power, and with it the writes that they had not synced. ' +
   "If the system need not survive that, give it a `survives` without 'power'.";
 
-/** Each of these steps follows a round of final reads. */
+/** The harness events that directly follow a round of final reads, and so mark its end. */
 const laterSteps = ['closing', 'closing-actions', 'final-restart'] as const;
 
 export function hasFinalPowerCut(history: readonly Operation[]): boolean {
@@ -26,8 +26,9 @@ export function finalRestartIndex(history: readonly Operation[]): number {
 
 /**
  * Makes a checker check the history up to each round of final reads, because new writes or a
- * restart may repair what an earlier round found. Anomalies that only the restart brings about say
- * so. If `isPrefixClosed`, a valid history has only valid prefixes, which saves their checks.
+ * restart may repair what an earlier round found. Anomalies that appear only after the final
+ * restart get a note that says so. `isPrefixClosed` means that every prefix of a valid history is
+ * valid, so the prefixes are checked only if the whole history is invalid.
  */
 export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Checker {
   return (history) => {

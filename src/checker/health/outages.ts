@@ -30,7 +30,7 @@ const minOutageNs = 1e9;
 export const longWaitNs = minOutageNs / 2;
 /** A slow period has at most this share of the usual throughput. */
 const maxServedShare = 0.1;
-/** Service for longer than this separates two outages. */
+/** If requests are served for longer than this between two gaps, the gaps are not joined. */
 const maxReliefNs = 0.5e9;
 /**
  * How long after its end a fault is still associated with what happens, such as an election that
@@ -39,8 +39,8 @@ const maxReliefNs = 0.5e9;
 const aftermathNs = 2e9;
 
 /**
- * Returns the indices of the effective faults that were active at one of the times, or that had
- * just ended while none was active.
+ * Returns the indices of the effective faults that were active at any of `timesNs`. For a time at
+ * which no fault was active, the faults that had just ended count instead.
  */
 export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly number[]): number[] {
   const faultFreeTimesNs = timesNs.filter((timeNs) => !faults.some((fault) => isActiveAt(fault, timeNs)));
@@ -71,7 +71,10 @@ export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly num
   return last && { when: 'before', faults: [faults.indexOf(last)] };
 }
 
-/** Names the faults that may have caused a finding, although none was active at its marks. */
+/**
+ * Names the faults that may have caused a finding, although no fault was active when its anomalies
+ * occurred.
+ */
 export function describeNoFault(results: Results, { nearby }: Finding): string {
   if (nearby === undefined) {
     return 'none was active at the time of the anomaly';
@@ -173,8 +176,8 @@ function longGaps(requests: RequestTimes, servedNs: Float64Array, longGapNs: num
 }
 
 /**
- * Adds to each fault the longest pause that clients saw during it. If the pause is too short for an
- * outage, it is the time of a failover.
+ * Adds to each fault the longest gap between served requests during it. This shows how long a
+ * failover took, even if it was too short to count as an outage.
  */
 export function withPauses(faults: readonly FaultRecord[], requests: RequestTimes): FaultRecord[] {
   const servedNs = requests.served.sort();
@@ -200,8 +203,8 @@ function longestGapNs(sortedNs: Float64Array): number {
 }
 
 /**
- * The operations served per second while the system works: the upper quartile of the seconds in
- * which any were.
+ * Returns the requests served per second while the system works: the upper quartile of the
+ * per-second counts, ignoring seconds in which nothing was served.
  */
 function usualThroughput(servedNs: Float64Array): number {
   const counts = new Map<number, number>();

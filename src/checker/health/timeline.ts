@@ -1,8 +1,9 @@
-// Says when service was due, from the recorded effects of faults. A fault that provably touched
-// nothing is left out, so adding one excuses nothing.
+// Computes when the system had to be available, from the recorded effects of faults. A fault that
+// provably affected nothing is ignored, so it cannot excuse a failure.
 //
-// Every request is due, unless a *disruption* excuses it. Some progress is due in every *healthy
-// window*: a run is cut at every change of its faults, and a piece counts if its faults together
+// There are two rules. Every request to a service must be served, unless a *disruption* (a fault or
+// a crash) excuses it. And a system must make some progress in every *healthy window*: the run is
+// split wherever a fault starts or ends, and a piece is a healthy window if its faults together
 // leave a healthy majority. With three nodes:
 //
 //   kill n1        [---------------]
@@ -47,7 +48,7 @@ export function loadPauses(history: readonly Operation[]): Period[] {
   }));
 }
 
-/** The faults that may have touched something, each with its number in all outputs. */
+/** Returns all faults except those that provably affected nothing. `number` is the 2 in `F2`. */
 export function noticedFaults(history: readonly Operation[]): (FaultRecord & { readonly number: number })[] {
   return extractFaults(history).flatMap((fault, index) => (fault.unnoticed ? [] : { ...fault, number: index + 1 }));
 }
@@ -83,7 +84,7 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
       return [];
     }
 
-    // A phase that a fault never reached counts as beginning at the end of the load.
+    // If a fault's injection or healing has no recorded time, use the end of the load instead.
     const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
@@ -102,8 +103,9 @@ function excusingFaults(history: readonly Operation[]) {
 const slowActionNs = 1e9;
 
 /**
- * Frequent actions would cut every window short. So one without a fault counts only if it took a
- * long time, in which it may have rightly blocked its node, and no fault of that node explains it.
+ * Whether a record can excuse unavailability. A real fault always can. An operator's action without
+ * a fault can only if it was slow, so that it may have rightly blocked its node, and if no fault on
+ * that node explains the delay. Otherwise frequent actions would cut every window short.
  */
 function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord, all: readonly FaultRecord[]): boolean {
   if (action === undefined || action.fault !== undefined) {
@@ -115,9 +117,9 @@ function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord,
 }
 
 /**
- * A fault is healed once its processes run again, but they need time to start.
- * Returns the fault, followed by one more for each node that it left starting. Those last until the
- * node responds, but at most `startNs`.
+ * A fault is healed once its processes run again, but they need time to start. Returns the fault,
+ * followed by a synthetic fault for each node that is still starting. Each synthetic fault lasts
+ * until the node responds, but at most `startNs`.
  */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord[] {
   const { leavesQuorum, hit = [], stopTime = 0, endTime } = fault;
@@ -130,11 +132,12 @@ function withStartup(fault: FaultRecord, history: readonly Operation[], startNs:
   };
   const servedNs = firstTime(endTime, isSuccess);
 
-  // Other faults, such as those of disks or of the user, may restart nodes too.
+  // Disk faults and user-defined faults may restart nodes too, so a node also counts as starting if
+  // it does not answer status requests.
   const killsNodes = nodesWith(fault, 'down').length > 0;
   const starting = hit.filter((node) => killsNodes || isSilentAt(history, node, endTime));
   const startups = starting.flatMap((node): FaultRecord[] => {
-    // Clients never contact a dependency, so any node's success has to stand for its response.
+    // Clients never contact a dependency, so it counts as started once any request succeeds.
     const isContacted = history.some((operation) => operation.node === node);
     const upNs = isContacted ? firstTime(stopTime, (operation) => isResponseOf(node, operation)) : servedNs;
     const times = { startTime: endTime, injectedTime: endTime, stopTime: upNs, endTime: upNs };
@@ -227,7 +230,7 @@ export interface Disruption extends Period {
   /** Such as `F2 (kill)`. */
   readonly name: string;
   readonly description: string;
-  /** A crash has no fault. */
+  /** Absent if the disruption is a crash. */
   readonly fault?: FaultRecord;
   /** Whether a request to a node may fail because of it. */
   excuses(request: Period & { readonly node: string }): boolean;
@@ -239,11 +242,14 @@ export interface Service {
   readonly dependencies: readonly string[];
   readonly optionalDependencies: readonly string[];
   readonly recoveryNs: number;
-  /** How long it may take to notice that an optional dependency has left or returned. */
+  /** How long the service may take to notice that an optional dependency has left or returned. */
   readonly fallbackNs: number;
 }
 
-/** A process fails requests while it goes down, and Docker reports its exit later still. */
+/**
+ * A crash excuses failures from this long before it was recorded. A process fails requests while it
+ * goes down, and Docker reports its exit later still.
+ */
 const crashNoticeNs = 10e9;
 
 export function disruptionsOf(history: readonly Operation[], service: Service): Disruption[] {
@@ -293,7 +299,10 @@ function kindOf(fault: FaultRecord, { nodes, optionalDependencies }: Service): D
   return hasOnly(fault, isSigterm) ? 'sigterm' : 'fault';
 }
 
-/** A client that triples its delay after each attempt may sleep twice as long as the fault. */
+/**
+ * Extends a fault's period by twice its length, plus `extraNs`, to allow for exponential backoff. A
+ * client that triples its delay after each attempt may sleep that long after the fault ends.
+ */
 export function withBackoff({ beginNs, endNs }: Period, extraNs = 0): Period {
   return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
 }

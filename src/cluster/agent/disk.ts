@@ -59,7 +59,7 @@ function formatRule(diskFault: DiskFault): string {
   }
 }
 
-/** Parses a write as Agent::LostWrites lists it. */
+/** Parses one lost write in the format of the helper's Perl module Agent::LostWrites. */
 function parseLostWrite(line: string, originMs: number): LostWrite {
   const [readBack, path = '', data = '', ...numbers] = line.split(',');
   const [cutS = 0, timeS = 0, bytes = 0, isSyncing = 0, otherSyncS = 0] = numbers.map(Number);

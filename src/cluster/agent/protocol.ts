@@ -23,7 +23,10 @@ import type { EchoStats } from '../cluster.ts';
 export interface AgentCalls {
   /** Returns the Node.js, kernel and nft versions. Replies once the packet filter is ready. */
   state: { params: object; result: AgentState };
-  /** Fails if link faults lack one of these features (`../features.ts`). Ignores the others. */
+  /**
+   * Fails if this machine cannot inject the link faults among `features` (see `../features.ts`).
+   * Features that are not about links are ignored.
+   */
   checkLinks: { params: { readonly features: readonly string[] }; result: null };
   /**
    * Replaces the faults on the node's links with the given ones. An address that was blocked and
@@ -109,7 +112,10 @@ export interface AgentCalls {
    * 1 blocks the very next call. Pass 0 to unblock them.
    */
   stopDisk: { params: { readonly atCall: number }; result: null };
-  /** These three implement `Breakpoints`. A watch without a breakpoint records all events. */
+  /**
+   * `watch`, `takeEvents` and `unwatch` implement `Breakpoints` (`../breakpoints.ts`). A watch
+   * without a breakpoint records all events.
+   */
   watch: { params: { readonly watchId: number; readonly breakpoint: ScopedBreakpoint | null }; result: null };
   takeEvents: { params: { readonly watchId: number }; result: readonly string[] };
   unwatch: { params: { readonly watchId: number }; result: null };
@@ -136,8 +142,8 @@ export interface AgentCalls {
   /** Lists the writes that power cuts have lost, with times since the Unix time `originMs`. */
   lostWrites: { params: { readonly originMs: number }; result: readonly LostWrite[] };
   /**
-   * Sends the connections of `callers` to ports 80 and 443 through a proxy to the stub on
-   * `stubPort`.
+   * Redirects the connections that `callers` make to ports 80 and 443 through a proxy, which
+   * forwards them to the stub (a fake of an outside service) on `stubPort`.
    */
   serveStub: {
     params: { readonly certificate: StubCertificate; readonly stubPort: number; readonly callers: readonly string[] };

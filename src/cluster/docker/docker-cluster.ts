@@ -39,14 +39,20 @@ export interface DockerOptions extends ContainerOptions {
    * nodes down.
    */
   readonly diskFaultsEnabled?: boolean;
-  /** Whether to enable breakpoints, and with them disk faults. They slow down all output. */
+  /**
+   * Whether to enable breakpoints, and with them disk faults. Breakpoints slow down everything that
+   * the nodes print.
+   */
   readonly breakpointsEnabled?: boolean;
   /**
    * Whether to enable clock faults. Off by default, because intercepting system calls slows the
    * nodes down.
    */
   readonly clockFaultsEnabled?: boolean;
-  /** Whether nodes will be upgraded, so that the newer image must allow the other faults too. */
+  /**
+   * Whether nodes will be upgraded. If so, the newer image must also support the enabled disk and
+   * clock faults.
+   */
   readonly upgradesNodes?: boolean;
 }
 
@@ -126,7 +132,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const hosts = await Promise.all(
       this.podSet.pods.map(({ link }) => link.request('unknownHosts', {}).catch(() => [])),
     );
-    // A resolver also asks for the IPv6 addresses of the nodes.
+    // Leave out the nodes' own names, which show up because resolvers also ask for IPv6 addresses.
     return [...new Set(hosts.flat())].filter((host) => !this.nodes.includes(host));
   }
 
@@ -146,7 +152,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
   }
 
   override async collect(directory: string, originNs?: number): Promise<void> {
-    // A request to an unreachable engine would hang, and the cluster would never be stopped.
+    // Fail early if the engine is gone. A request to an unreachable engine would hang, and the
+    // cluster would never be stopped.
     if (this.podSet.pods.length > 0) {
       await connectEngine();
     }
@@ -174,7 +181,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       await requireNativeImage(docker, images.upgrade.reference);
     }
 
-    // The watchdog may start beside the pods, because it also notices a death during its start.
+    // The watchdog cleans up if the controller dies. It can start concurrently with the pods,
+    // because it also notices a controller that died while the watchdog was starting.
     this.podSet.throwIfStopped();
     const [, subnet] = await Promise.all([
       this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] }),
@@ -229,7 +237,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const common = this.#commonRequest();
     this.#watch = await watchNodes(this.#engine.docker, {
       ...common,
-      // One label only: of several, Docker requires all, and Podman any.
+      // Filter by a single label. Given several, Docker requires all of them to match, but Podman
+      // only one.
       filters: { label: [`${labelNames.cluster}=${this.plan.id}`] },
       nodeOf: ({ Attributes }) => (Attributes[labelNames.role] === 'node' ? Attributes[labelNames.node] : undefined),
     });

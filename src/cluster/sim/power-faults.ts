@@ -1,3 +1,6 @@
+// Power cuts for simulated nodes. `call` says when the power fails: before the nth disk call that
+// changes something, or with `'tear'` before the next sync of a write that the cut can tear.
+
 import type { Clock } from '../../base/ports/clock.ts';
 import type { PowerFaults } from '../cluster.ts';
 import type { SimNode } from './sim-node.ts';

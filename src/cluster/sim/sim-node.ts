@@ -1,4 +1,4 @@
-// One machine of a simulated cluster, over all starts of its program.
+// One machine of a simulated cluster. The same object lasts across all restarts of its program.
 //
 // The disk, the log and the trace outlive a process. Callbacks of a process may still arrive after
 // its end, so they compare `startCount` with the value at their own start. `exitWithError` decides
@@ -87,7 +87,7 @@ export class SimNode {
   exitReason = 'not started';
   exitCode: number | undefined;
   startCount = 0;
-  /** Whether the node's disk has ever been wiped. */
+  /** Whether the node's disk has ever been wiped, so that it has to join an existing cluster. */
   joins = false;
   /** Whether a cron job is waiting for its next start. */
   isIdle = false;
@@ -160,7 +160,9 @@ export class SimNode {
     return this.#work.filter((work) => work.isPending());
   }
 
-  /** Work also ends with the process that does it. */
+  /**
+   * Tracks a request or a cron job, to detect hangs. It stops being pending when its process ends.
+   */
   #watch(work: Pick<PendingWork, 'request' | 'isPending'>): void {
     const { name, startCount } = this;
     const isPending = () => this.startCount === startCount && this.state !== 'dead' && work.isPending();
@@ -186,7 +188,7 @@ export class SimNode {
     this.onFaultsChanged();
   }
 
-  /** Returns a function that puts the copy back. */
+  /** Copies the disk, and returns a function that restores it from the copy. */
   copyDisk(): () => void {
     const restore = this.host.disk.copy();
     return () => {
@@ -325,8 +327,8 @@ export class SimNode {
   }
 
   /**
-   * The trace so far. A program's own file is saved before each exit, because power cuts spare the
-   * trace, as in Docker.
+   * Returns the trace so far. If the program writes its own trace file, the file's new lines are
+   * copied to `trace` before each exit, so that a power cut loses no trace lines, as in Docker.
    */
   wholeTrace(): string {
     if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) {
@@ -404,7 +406,10 @@ export class SimNode {
     });
   }
 
-  /** Reports, when the process exits, what its HTTP server has done since this signal. */
+  /**
+   * Reports, when the process exits, what its HTTP server has done since the SIGTERM that is being
+   * sent now.
+   */
   #watchShutdown(): void {
     const { nowNs, closedPorts, unanswered, describeHandles } = present(this.#serverLog, 'no process is running');
     if (describeHandles === null) {

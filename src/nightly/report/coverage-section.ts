@@ -6,7 +6,10 @@ import { situationKinds, situationNouns } from '../../search/swarm/situations.ts
 import { coverageWindow, isReached } from '../coverage.ts';
 import type { CoverageEntry, NightlyRecord, PastNightly } from '../nightly-record.ts';
 
-/** Renders which situations the runs reached, and which no recent nightly run did. */
+/**
+ * Renders which situations (such as workloads, faults and scenarios) this night's runs tested, and
+ * which were not tested in any recent night.
+ */
 export function coverageSection({ coverage }: NightlyRecord, pastRuns: readonly PastNightly[]): Content {
   if (coverage.length === 0) {
     return null;

@@ -1,3 +1,6 @@
+// Formats failures and runs for all outputs of a nightly run. A *signature* identifies a failure
+// across runs, and a `LedgerEntry` is what is remembered about a failure from night to night.
+
 import { shellQuote } from '../../base/escape.ts';
 import { formatCount, truncateText } from '../../base/format.ts';
 import { flagOf } from '../../base/options.ts';
@@ -13,10 +16,10 @@ export function titleOf({ system, signature: { workload, title } }: LedgerEntry)
 /** Lists what the terminal, the page, the summary and the issue say below a failure's title. */
 export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: string, text: string][] {
   const { signature, state, example, firstSeen, lastGood, commits } = failure;
-  // The cause that a report shows is that of its run's first signature.
+  // The example run may have several failures, and its `cause` explains only the first.
   const cause = example?.signatures[0]?.id === signature.id && example.cause;
   const isOpen = state !== 'fixed';
-  // The title of a crash has its error. Only a crash without a report needs its output here.
+  // A crash's title already quotes its error, so its output is added only if it has no report.
   const hasDetails = isOpen && (signature.severity !== 'crash' || example?.folder === null);
   const facts = {
     status: failure.status,
@@ -39,7 +42,10 @@ export function reproduceCommand({ retests: [options = {}] }: LedgerEntry): stri
   return `raft-chaos run ${args.join(' ')} --config none`;
 }
 
-/** Returns the path of the best report. */
+/**
+ * Returns the path of a failure's report, preferably that of the shrunk run. Null if none is
+ * stored.
+ */
 export function reportOf({ example, signature }: LedgerEntry & Partial<Failure>): string | null {
   const folder = example?.shrunk?.[signature.id] ?? example?.folder;
   return folder ? `${folder}/${runFiles.report}` : null;
@@ -67,8 +73,9 @@ export function shortCommit(commit: string): string {
 }
 
 /**
- * Formats the run counts that are not zero, as in `412 valid, 7 INVALID`. If `verdict`, which is
- * that of the whole nightly run, is valid, then all its failures were accepted.
+ * Formats the run counts that are not zero, as in `412 valid, 7 INVALID`. `verdict` is the verdict
+ * of the whole nightly run. If it is valid, the user has accepted all failures as known, and the
+ * label says so.
  */
 export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts, verdict?: Validity): string {
   const failed = verdict === true ? 'with an accepted failure' : 'INVALID';

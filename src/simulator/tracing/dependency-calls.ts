@@ -1,4 +1,6 @@
-// Finds the call by which the handler of a failed request uses a dependency that is away.
+// Explains a request that failed while a dependency, such as a cache, was unavailable. It finds the
+// call that the request's handler makes to that dependency. A `Transmission` is a traced message,
+// and a call's `parent` is the client's request that the sender was handling.
 
 import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { Transmission } from './traffic-cause.ts';
@@ -7,7 +9,10 @@ export class DependencyCalls {
   readonly #focus: AnomalyFocus;
   /** Holds the calls that the anomaly's node made during the failed operation. */
   readonly #calls: Transmission[] = [];
-  /** For each route and receiver, holds the first call of the latest earlier request. */
+  /**
+   * Remembers how each route used each dependency before the failure. For each pair, it holds the
+   * first call of the most recent request.
+   */
   readonly #earlierCalls = new Map<string, Transmission>();
 
   constructor(focus: AnomalyFocus) {
@@ -28,7 +33,10 @@ export class DependencyCalls {
     }
   }
 
-  /** `requests` are those that clients sent to any node, in the order of their arrival. */
+  /**
+   * Describes the failed request's call to one of `dependencies`, or returns null if the traces do
+   * not identify it. `requests` are the clients' requests to all nodes, in order of arrival.
+   */
   describe(
     requests: readonly Transmission[],
     dependencies: readonly string[],
@@ -44,7 +52,8 @@ export class DependencyCalls {
 
     const own = this.#calls.filter(({ parent, receiver }) => parent === request && dependencies.includes(receiver));
     const unanswered = own.findLast(({ response }) => (response?.arrivedNs ?? Infinity) > untilNs);
-    // A driver without a connection queues or rejects a call, so only earlier traffic shows it.
+    // A disconnected client library queues or rejects a call without sending it. In that case, use
+    // the call that an earlier request to the same route made.
     const earlier = dependencies.flatMap((name) => this.#earlierCalls.get(`${routeOf(request)} ${name}`) ?? []);
     const call = own.length === 0 && earlier.length === 1 ? earlier[0] : unanswered;
     if (call === undefined) {

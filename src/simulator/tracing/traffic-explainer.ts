@@ -145,8 +145,8 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   /**
-   * The traffic of clients is not traced, so a node is named only if all responses that could be
-   * the operation's come from it.
+   * Returns the node that responded to an operation. Clients write no traces, so responses are
+   * matched by time, and a node is returned only if all matching responses came from it.
    */
   findResponder(pair: Pair): string | undefined {
     const { invocation } = pair;
@@ -191,7 +191,7 @@ class TrafficExplainer implements TraceExplainer {
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
     }
 
-    // The view of the whole run has no kind.
+    // An empty kind means that the diagram shows the whole run, so there is no cause to find.
     const other = cause || this.#focus.anomaly.kind === '' ? null : this.#findOtherCause();
     if (other === null) {
       return;
@@ -225,7 +225,10 @@ class TrafficExplainer implements TraceExplainer {
     return race && { node: race.request.receiver, timeNs: race.request.sentNs, text: race.text };
   }
 
-  /** A reader has missed a write only if it had lost its subscription by then. */
+  /**
+   * Finds a reading node that had lost its pub/sub subscription by the time of the last write, and
+   * so missed the notification.
+   */
   #findLostSubscription(): Cause | null {
     const { operations, untilNs } = this.#focus;
     const readers = operations.flatMap(({ invocation }) =>
@@ -242,9 +245,10 @@ class TrafficExplainer implements TraceExplainer {
       this.#isPassedOn = true;
     }
     const step = this.#files.explain(timeNs, call);
-    // Data that was lost before the anomaly's operations began cannot be theirs.
+    // A data loss before the anomaly's operations began cannot have affected their data.
     const isEarlier = timeNs < this.#focus.fromNs && this.#focus.anomaly.kind !== 'node-crash';
-    // For a lost write, the report has better evidence: the disk's own record of what it has lost.
+    // For a lost write, blame no file call here. report/explanation/missing-sync.ts has better
+    // evidence: the disk's own record of what it has lost.
     const isBlameless = isEarlier || this.#focus.anomaly.kind === 'lost';
     if (step !== null) {
       this.#onStep(isBlameless ? { ...step, isViolation: false } : step);
@@ -325,7 +329,8 @@ class TrafficExplainer implements TraceExplainer {
   #createTransmission(sentNs: number, message: TracedMessage, request?: Transmission): Transmission {
     const sender = hostOf(message.from);
     const receiver = hostOf(message.to);
-    // A status or a row count is no mention of a number.
+    // Strip a leading status code or row count, which could be mistaken for a numeric key or
+    // element.
     const content = message.text.replace(/^(\d+|OK [A-Z][A-Z \d]*)/, '');
     const isRelevant = request?.isRelevant === true || this.#isRelevant(content);
     const parent = this.#latestRequests.get(`${sender} ${message.client}`);

@@ -94,7 +94,10 @@ export class DiskScheduler {
     };
   }
 
-  /** Throws the operation's error, or a ProcessExitError if the process is dead or dies in it. */
+  /**
+   * Runs a synchronous operation. Throws the operation's error, or a ProcessExitError if the
+   * process is dead or is killed during the call.
+   */
   runSync<T>(process: VirtualProcess, operation: FileOperation<T>): T {
     if (process.alive) {
       this.onCall?.('before', operation);
@@ -167,7 +170,8 @@ export class DiskScheduler {
     const { extraNs, error } = this.faults.sampleEffect(operation.kind);
     this.counters.operations += 1;
     this.recorder?.beginCall(operation);
-    // The call may outlast the fault, which must know at its end whether it has failed any.
+    // Count an injected error now, not when the call completes. The fault may be healed before
+    // then, and the counters must already show that it took effect.
     const isDoomed = decision.error === null && error !== null;
     this.errorCounts.EIO += isDoomed ? 1 : 0;
     if (isSync(operation.kind)) {

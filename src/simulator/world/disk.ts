@@ -45,7 +45,9 @@ export interface MemoryDisk {
   crash(): void;
   /**
    * Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change
-   * is randomly kept or lost, unless `extent` is `all`. The counters ignore `uncountedPath`.
+   * is randomly kept or lost. If `extent` is `all`, every unsynced change is lost. Writes to
+   * `uncountedPath`, the node's trace file, do not count as lost or torn in `counters`, because
+   * they are not the system's data.
    */
   powerLoss(random: Random, extent?: UnsyncedLoss, uncountedPath?: string): void;
   /**
@@ -56,7 +58,8 @@ export interface MemoryDisk {
    * If the call is asynchronous, the process first finishes its current event. If it is
    * synchronous, the process is killed during the call, which then throws `ProcessExitError`.
    *
-   * `tear` stands for the next sync of a file with an unsynced write of several sectors.
+   * If `call` is `'tear'`, the process stops at the next sync of a file that has an unsynced write
+   * of several sectors, so that a power loss can tear that write.
    */
   killAtCall(call: number | 'tear', kill: (callName: string) => void): () => void;
   /** Sets the function that is called whenever a sync begins. */

@@ -1,8 +1,8 @@
 // The port `FileSystem` on a simulated disk: POSIX calls with descriptors and metadata, for
 // programs that know nothing of the simulator, such as Node.js services and Redis.
 //
-// A call has two moments. When it is made, it becomes a `FileOperation`. When the disk lets that
-// take effect (disk-scheduler.ts), it checks its arguments and changes the file tree.
+// A call runs in two stages. When the program makes it, it only becomes a `FileOperation`. When
+// disk-scheduler.ts runs that operation, it checks its arguments and changes the file tree.
 
 import { type Callback, ChaosError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -40,7 +40,7 @@ export class FileStore {
     this.root = root;
   }
 
-  /** Durably removes everything, including the files that were provided. */
+  /** Durably removes everything, including the initial contents from `provide`. */
   clear(): void {
     this.root.restore({ kind: 'directory', list: () => [] });
     this.#preloadedPaths.clear();

@@ -16,7 +16,10 @@ import type { Random } from '../../base/random.ts';
 /** The sector size in bytes. A power loss keeps or loses each sector atomically. */
 export const sectorBytes = 512;
 
-/** The chances that an unsynced change survives. A power loss picks one per file and directory. */
+/**
+ * The possible chances, in percent, that an unsynced change survives, for each `extent` of a power
+ * loss. One chance is picked for each file and directory.
+ */
 const survivalPercents = { random: [0, 50, 100], all: [0] };
 
 /**
@@ -197,7 +200,7 @@ type FileImage = Extract<DiskImage, { readonly kind: 'file' }>;
 interface PowerLossStats {
   lost: number;
   torn: number;
-  /** The changes to files among them. */
+  /** The file changes that were lost or torn. Directory changes are only counted. */
   readonly changes: FileChange[];
 }
 
@@ -443,7 +446,8 @@ export class StoredDirectory {
 
 /**
  * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
- * changes, unless `extent` is `all`. The result leaves out the writes to `uncounted`.
+ * changes. If `extent` is `all`, no unsynced change survives. The returned counts leave out the
+ * file `uncounted`.
  */
 export function losePower(
   root: StoredDirectory,

@@ -41,7 +41,10 @@ export class LossRecorder {
   readonly #pendingSyncs = new Map<DiskOperation, number>();
   #lastSync: { readonly path: string; readonly timeNs: number } | undefined;
   readonly #lost: Omit<LostWrite, 'isReadBack'>[] = [];
-  /** Each path that has lost a write has an entry here. */
+  /**
+   * For each path that has lost a write, whether the program has tried to read it since. Null if
+   * that is uncertain, because the program only looked for the file and did not find it.
+   */
   readonly #readBack = new Map<string, LostWrite['isReadBack']>();
 
   constructor(root: StoredDirectory, nowNs: () => number) {
@@ -105,7 +108,10 @@ export class LossRecorder {
     this.#pendingSyncs.clear();
   }
 
-  /** Forgets the files that are gone before a power cut, because a wipe makes no calls. */
+  /**
+   * Call this just before a power cut. It forgets files that no longer exist, so that the cut is
+   * not blamed for them. Wiping a disk removes files without any call that `endCall` would see.
+   */
   beginCut(): void {
     this.#files = this.#files.filter(({ path }) => this.#inodeAt(path) !== undefined);
   }
@@ -128,7 +134,8 @@ export class LossRecorder {
     const survivor = inode && this.#filesByInode.get(inode);
     const isNameLost = survivor === undefined || survivor.namedNs < file.namedNs;
     const isReplaced = !isNameLost && survivor !== file;
-    // The contents of a replaced file live on in its successor, unless that has lost data too.
+    // A file that a newer file has replaced, as by a rename, counts as lost only if it was unsynced
+    // and the newer file has lost data too.
     if (isReplaced && (file.isSynced || !survivor.writes.some(({ isLost }) => isLost))) {
       return;
     }
@@ -145,7 +152,10 @@ export class LossRecorder {
     }
   }
 
-  /** The entry was lost from the deepest directory of the path that still exists. */
+  /**
+   * Says which directory was not synced, and which change it lost. That directory is the deepest
+   * one on the file's path that still exists.
+   */
   #lostEntry({ path, isRenamed }: WrittenFile): LostWrite['entry'] {
     let directory = parentOf(path);
     while (this.#inodeAt(directory) === undefined) {
@@ -172,7 +182,8 @@ export class LossRecorder {
       return;
     }
 
-    // A program that looks for a vanished file in vain might have read it.
+    // If a program looks for a vanished file with `stat` or `readdir`, it is unknown whether it
+    // would have read the file.
     const sought = isListing ? [...this.#readBack.keys()].filter((each) => parentOf(each) === path) : [path];
     for (const each of sought) {
       if (this.#readBack.get(each) === false && this.#inodeAt(each) === undefined) {

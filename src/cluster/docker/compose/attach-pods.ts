@@ -252,8 +252,9 @@ export class ComposeAgent implements AgentLink {
 
   /**
    * Replaces an agent that has survived its container, and is still in the old network namespace.
-   * It runs until the new one has connected to the sidecar, which undoes all disk faults when it
-   * has no agent. If the container has stopped again by then, the old agent is kept.
+   * The old agent runs until the new one has connected to the sidecar, because the sidecar undoes
+   * all disk faults when it has no agent. If the container has stopped again by then, the old agent
+   * is kept.
    */
   async #replaceAgent(previous: AgentLink): Promise<AgentLink> {
     const { startCount } = this.#lifecycle;

@@ -48,7 +48,10 @@ export interface ImageOptions {
   readonly log: (line: string) => void;
 }
 
-/** An `image` function blocks, so it must be announced before it is known to be slow. */
+/**
+ * The systems' `image` functions for which a progress message has been logged. Such a function is
+ * synchronous and may take minutes, so the message is always logged before the first call.
+ */
 const announcedImages = new WeakSet<object>();
 
 /**
@@ -131,7 +134,10 @@ class ImageBuilder {
   readonly #docker: Docker;
   readonly #base: BaseImage;
   readonly #log: (line: string) => void;
-  /** The platform of the user's own images. Those of raft-chaos have the base image's. */
+  /**
+   * The platform of the user's own images. Images that raft-chaos defines use the platform of the
+   * base image.
+   */
   readonly #platform: string | undefined;
 
   constructor(docker: Docker, base: BaseImage, { log, environment }: ImageOptions) {
