@@ -1,12 +1,14 @@
-// The failover test is the first phase of a run's faults. One nemesis injects a fault that leaves a
-// quorum, and all others wait, except those with `at=`. The test has three purposes:
+// The failover test is the first phase of a run's faults. One nemesis, the *tester*, injects a
+// fault that leaves a quorum. All others wait, except those with `at=`. The test has three
+// purposes:
 //
 // - It shows whether clients are served again within the system's `failoverMs`. If the fault were
 //   healed sooner, a slow failover would look the same as one that never happens.
-// - It measures an election for paced and dense faults, if the system states no election timeout.
-// - It gives a run whose faults overlap at least one that the cluster must survive.
+// - It measures an election, if the system states no election timeout. Paced faults and dense
+//   faults (the many short faults of `every=dense`) are timed in multiples of that duration.
+// - It ensures that one fault leaves a quorum, even if later faults overlap and leave none.
 //
-// Its faults are ordinary rounds of that nemesis, so they are replayed and shrunk as all others.
+// The test's faults are recorded like all others, so they can be replayed and shrunk.
 
 import { present } from '../base/assert.ts';
 import { nowMs } from '../base/ports/clock.ts';
@@ -19,13 +21,16 @@ import type { FaultDeps, ScheduledNemesis, ServiceMonitor } from './ports.ts';
 import { chooseQuorumPreserving, minGapMs, Rounds } from './rounds.ts';
 import { Waits } from './waits.ts';
 
-/** Some outages begin only when a connection, a lease or a request times out. */
+/** A paced tester holds its fault this long, so that connections and leases time out. */
 const longFaultMs = 5000;
-/** A write does not show that all nodes have caught up. Dense faults do not wait for that. */
+/** A paced tester waits this long after the first writes, so that all nodes can catch up. */
 const warmUpMs = 1000;
 /** A gap in the acknowledged writes of this length shows that the fault has hit the leader. */
 const clearGapMs = 1000;
-/** A leader can be slow under its first load. If the test misses it, no hard case may follow. */
+/**
+ * The timeout for finding the leader is generous, because a leader can be slow under its first
+ * load. If the fault misses the leader, no election is measured, which hard cases depend on.
+ */
 const coldStatusTimeoutMs = 2000;
 
 export interface FailoverPlan {
@@ -61,7 +66,7 @@ export function planFailoverTest(
   }
 
   const waiting = recurring.filter((scheduled) => scheduled !== tester || scheduled.schedule.kind === 'dense');
-  // A run without a time limit waits for a slow failover, unless a nemesis has times of its own.
+  // A run without a time limit is extended for a slow failover, unless a nemesis has a schedule.
   const mayExtend = recurring.every(({ schedule }) => schedule.kind === 'paced' && schedule.untilMs === undefined);
   const deadlineNs =
     (mayExtend ? maxExtensionMs * 1e6 : 0) +
@@ -80,8 +85,8 @@ function minRoundMs({ schedule }: ScheduledNemesis): number {
 }
 
 /**
- * Returns the time until which a nemesis can wait for the test. To check `failoverMs`, its one
- * fault may be put off beyond the time limit, but never beyond its `until=`.
+ * Returns the latest time until which a nemesis can wait for the test to finish. If the test checks
+ * `failoverMs`, the nemesis's first fault may end after the time limit, but not after `until=`.
  */
 function latestStartNs({ schedule, beginNs, endNs }: ScheduledNemesis, checksService: boolean): number {
   const mayOverrun = checksService && schedule.kind !== 'once' && schedule.untilMs === undefined;
@@ -95,7 +100,7 @@ export class FailoverTest {
   readonly #plan: FailoverPlan;
   readonly #ports: FaultDeps;
   readonly #wait: Waits;
-  /** A timed or triggered nemesis keeps its own start and duration. This is null for the others. */
+  /** Times the fault if the tester has a timed or triggered schedule. Null otherwise. */
   readonly #rounds: Rounds | null;
 
   constructor(plan: FailoverPlan, ports: FaultDeps) {
@@ -122,7 +127,10 @@ export class FailoverTest {
     this.#rounds?.stop();
   }
 
-  /** Hits one node after another until writes stop. The longest gap is that of the leader. */
+  /**
+   * Measures a failover when the leader is unknown, by injecting a fault into one node after
+   * another. The longest gap between acknowledged writes is taken to be the failover.
+   */
   async #searchLeader(): Promise<number | undefined> {
     const { schedule } = this.#plan.tester;
     const mayRepeat = schedule.kind === 'paced' || (schedule.kind === 'dense' && schedule.times === undefined);
@@ -132,7 +140,7 @@ export class FailoverTest {
       if (round?.failoverMs === undefined || round.failoverMs >= clearGapMs) {
         return round?.failoverMs;
       }
-      // Crashes in quick succession could erase every copy of a system that lives in memory.
+      // Do not go on after a crash. Several in a row could erase all copies of in-memory data.
       const { effects, hit } = round.fault;
       if (!mayRepeat || !hit.includes(node) || effects.some(({ kind }) => kind === 'down')) {
         return undefined;
@@ -175,7 +183,7 @@ export class FailoverTest {
     return { fault, failoverMs };
   }
 
-  /** Lets the cluster serve a little first. Resolves to null if no time is left for a fault. */
+  /** Waits for the first few writes. Resolves to null if no time is left for a fault. */
   async #awaitWrites(): ReturnType<Rounds['awaitStart']> {
     const wait = this.#wait;
     const writes = present(this.#ports.writes, 'the failover test requires a write monitor');
@@ -214,7 +222,10 @@ export class FailoverTest {
     return (await this.#wait.poll(timeoutMs, attempt)) ?? undefined;
   }
 
-  /** Returns a poll that yields the longest gap between writes, once a few polls have seen some. */
+  /**
+   * Returns a function to poll. It resolves to null until a few of its calls have seen new writes,
+   * and then to the longest gap between those calls, in milliseconds.
+   */
   #watchWriteGaps(): () => Promise<number | null> {
     const { clock } = this.#ports.cluster;
     const writes = present(this.#ports.writes, 'the failover test requires a write monitor');

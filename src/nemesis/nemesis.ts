@@ -39,7 +39,10 @@ export interface Nemesis {
  */
 export type Impact = 'outage' | 'degradation' | 'planned-change';
 
-/** Only the clients of `nodes` start operations, until `maxWrites` are acknowledged or pending. */
+/**
+ * Restricts the load to the clients of `nodes`. They stop once `maxWrites` writes are acknowledged
+ * or pending.
+ */
 export interface LoadLimit {
   readonly nodes: readonly string[];
   readonly maxWrites?: number;
@@ -75,7 +78,7 @@ interface Period {
 }
 
 interface Repetition extends Period {
-  /** The nemesis ends after so many faults, or else with its period. */
+  /** The nemesis stops after this many faults. By default, it continues until its period ends. */
   readonly times?: number | undefined;
 }
 
@@ -105,11 +108,11 @@ interface PacedSchedule extends Period {
   readonly kind: 'paced';
   /** The nemesis plays the hard cases with these names. */
   readonly cases: readonly string[];
-  /** Whether `case=` has named them, so that the nemesis has no plain faults. */
+  /** True if the option `case=` named the cases. The nemesis then injects no other faults. */
   readonly playsOnlyCases: boolean;
 }
 
-/** `dense.ts` draws the starts and durations. `maxForMs` may be infinite. */
+/** Many short, overlapping faults, which `dense.ts` times. `maxForMs` may be infinite. */
 interface DenseSchedule extends Repetition {
   readonly kind: 'dense';
   readonly maxForMs: number;
@@ -131,9 +134,9 @@ export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) =>
 export interface Fault {
   /** A description for reports, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
-  /** This sentence says what is done. The default is the nemesis and the description. */
+  /** A sentence that says what the fault does. Defaults to the nemesis name and `description`. */
   readonly title?: string | undefined;
-  /** Makes the title together with the nodes in `hit`, as in `isolate the leader n1`. */
+  /** If set, the title is this verb followed by the nodes in `hit`: `isolate the leader n1`. */
   readonly verb?: string | undefined;
   /** Its effects on the cluster, as far as they are known in advance. */
   readonly effects: readonly FaultEffect[];
@@ -176,7 +179,7 @@ export function counted(count: number): Pick<Evidence, 'effective' | 'unnoticed'
 
 const maxQuotedChars = 300;
 
-/** Makes a node's own text, such as a log line, fit to be evidence. */
+/** Redacts and shortens a node's output, such as a log line, for use as evidence. */
 export function quote(text: string): string {
   return redact(text).slice(0, maxQuotedChars);
 }
@@ -215,9 +218,9 @@ export interface NemesisKind {
   readonly needsDiskFaults?: true;
   /** Whether the nemesis sets breakpoints, for which Docker also intercepts the nodes' output. */
   usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
-  /** False if it only runs an operator's actions with these options. True by default. */
+  /** Returns false if these options make it run actions without any fault. Defaults to true. */
   injectsFaults?(options: Readonly<Record<string, string>>): boolean;
-  /** Further features that it needs, and a machine may lack. */
+  /** Returns the features that the nemesis needs from the machine, such as a packet filter. */
   features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
   /** Whether its faults may change the cluster's members. */
   readonly changesMembers?: true;
@@ -241,7 +244,7 @@ export interface NemesisContext {
   readonly nodes: readonly string[];
   /** The nodes, grouped by the machine they run on. By default, all nodes share one machine. */
   readonly hosts?: readonly (readonly string[])[];
-  /** Returns the leader as last seen. Only for dense faults, which have no time to ask or wait. */
+  /** Returns the last known leader. Set only for `every=dense`, which cannot wait for a query. */
   readonly knownLeader?: (() => string | null) | undefined;
 }
 

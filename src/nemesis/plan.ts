@@ -39,7 +39,8 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
       await sleepUntil(planned.startNs);
     }
     const leaderInfo = await queryLeader(ports);
-    // Even a sleep of no time would let a heal at the same instant go first, and open a gap.
+    // Do not sleep if the fault is already due. Even a sleep of 0 ms would let another fault be
+    // healed first, so that two back-to-back faults would have a gap between them.
     if (clock.nowNs() < originNs + planned.startNs) {
       await sleepUntil(planned.startNs);
     }

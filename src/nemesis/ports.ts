@@ -10,18 +10,19 @@ export interface FaultDeps {
   readonly cluster: Cluster;
   readonly userNemeses?: UserNemeses | undefined;
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
-  /** This is undefined if the system has no `failoverMs`. */
+  /** Tracks whether clients are served. Undefined if the system has no `failoverMs`. */
   readonly service?: ServiceMonitor | undefined;
   /**
    * Tracks acknowledged writes. Needed by nemeses with `every=write`, which inject a fault once
    * every node has acknowledged one.
    */
   readonly writes?: WriteMonitor;
-  /** Hard cases need this. */
+  /** Lets hard cases choose which clients send requests. */
   readonly load?: LoadControl;
   /**
-   * Waits while a cluster without faults stands still, and resolves to true if it stays so. Another
-   * fault could then hide that. `isCaughtUp` says that all nodes were seen to follow one leader.
+   * Waits for a healed cluster to make progress, and resolves to true if it does not. No further
+   * fault should then be injected, because it could hide the problem. `isCaughtUp` says that the
+   * caller has seen all nodes follow one leader.
    */
   readonly staysStuck?: (isCaughtUp: boolean) => Promise<boolean>;
 }
@@ -76,7 +77,7 @@ export interface ScheduledNemesis<Kind extends Schedule['kind'] = Schedule['kind
   /** The nemesis may act between these times of the cluster's clock. */
   readonly beginNs: number;
   readonly endNs: number;
-  /** It has begun so many rounds, including those of the failover test. */
+  /** How many faults or hard cases the nemesis has begun, including in the failover test. */
   roundCount: number;
 }
 

@@ -54,7 +54,10 @@ export class Rounds implements RunningNemesis {
   readonly #wait: Waits;
   readonly #stuckCheck: () => Promise<boolean> | null;
 
-  /** A recurring fault waits for the result of `stuckCheck`, because it might cure the cluster. */
+  /**
+   * `stuckCheck` returns the pending check of whether the cluster is stuck, if there is one. A
+   * recurring fault waits for its result, because the fault might get a stuck cluster going again.
+   */
   constructor(
     scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>,
     ports: FaultDeps,
@@ -119,7 +122,7 @@ export class Rounds implements RunningNemesis {
       return (await this.#pause(gapMs)) ? {} : null;
     }
 
-    // On average, the pause before a step is as long as a fault.
+    // Pause before waiting for the triggering step, on average for as long as a fault lasts.
     if (!(await this.#pause(2 * schedule.forMs * this.#random.fraction()))) {
       return null;
     }
@@ -138,7 +141,10 @@ export class Rounds implements RunningNemesis {
     return awaitsFailover ? this.#wait.forFailover(leader, schedule.forMs) : this.#wait.sleep(schedule.forMs);
   }
 
-  /** Simulated faults can depose every leader before it commits, which would test nothing. */
+  /**
+   * In a simulation, waits for a write to succeed before the first fault. The faults could
+   * otherwise depose every leader before it commits, and the run would test nothing.
+   */
   async #awaitFirstWrite(): Promise<void> {
     const { cluster, writes } = this.#ports;
     if (cluster.backend === 'sim' && writes !== undefined) {
@@ -151,7 +157,10 @@ export class Rounds implements RunningNemesis {
     return this.#wait.remainingMs() - this.#scheduled.schedule.forMs;
   }
 
-  /** Resolves to false if no fault fits after the pause. Every nemesis gets its first, though. */
+  /**
+   * Pauses, and resolves to whether another fault may start. If time is short, the pause before the
+   * first fault is shortened, so that every nemesis injects at least one.
+   */
   async #pause(gapMs: number): Promise<boolean> {
     if (gapMs > this.#slackMs() && this.#scheduled.roundCount > 0) {
       return false;
@@ -182,7 +191,10 @@ export class Rounds implements RunningNemesis {
  */
 const maxAttempts = 10;
 
-/** Prefers a fault that hits `victim`. The node `first` may be spared, as by a bridge. */
+/**
+ * Draws faults until one leaves a quorum and hits `victim`, if given. After `maxAttempts`, it
+ * settles for less. `first` is only a hint: a bridge partition, for example, spares that node.
+ */
 export async function chooseQuorumPreserving(
   nemesis: Nemesis,
   cluster: Cluster,
@@ -194,7 +206,8 @@ export async function chooseQuorumPreserving(
   for (let attempt = 1; ; attempt++) {
     const chosen = await nemesis.choose(cluster, first, round);
     const { leavesQuorum, hit, hub } = chosen.fault;
-    // Nodes that share a dependency may never talk to each other, so such a cut may drop nothing.
+    // Skip a partition in which all nodes still reach their dependency, such as a database. They
+    // may never talk to each other, so it might drop no packets.
     const isBridgedByDependency = hit.length === 0 && hub !== undefined && !servingNodes(cluster).includes(hub);
     if (leavesQuorum && !isBridgedByDependency) {
       if (victim === undefined || hit.includes(victim)) {

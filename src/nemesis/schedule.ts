@@ -44,13 +44,13 @@ const defaultTriggeredForMs = 1000;
 
 const minDensePeriodMs = 10;
 
-/** A shorter run may have no time to wait for a reaction. Each nemesis gets one timed fault. */
+/** The shortest run with paced faults. In a shorter run, each nemesis gets one timed fault. */
 export const minPacedMs = 10_000;
 
 /** Together with the options of a nemesis, these facts determine its schedule. */
 export interface RunFacts {
   readonly timeLimitMs: number;
-  /** Only a replicated system with a node to spare reacts to a fault. Others wait for its end. */
+  /** Whether the system is replicated and can work without one of its nodes, as pacing needs. */
   readonly hasSpareReplica: boolean;
 }
 
@@ -103,7 +103,7 @@ export function resolveSchedule(kind: NemesisKind, options: NemesisOptions, run:
   const setsPace = run.hasSpareReplica && run.timeLimitMs >= minPacedMs;
   const awaitsCall = options.has('call') || (kind.name === 'pause' && options.get('method') === 'thread');
   if (setsPace && leavesTimingOpen(kind, [...options.keys()]) && !awaitsCall) {
-    // Options such as `target=one` are binding, and hard cases would not keep to them.
+    // Play no hard cases if any option is set, because they would not honor `target=one`, say.
     const usual = hardCases.filter(({ isRepair }) => !isRepair);
     return { kind: 'paced', cases: options.size > 0 ? [] : casesOf(kind, usual), playsOnlyCases: false };
   }

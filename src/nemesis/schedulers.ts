@@ -20,11 +20,11 @@ interface SchedulerSettings extends RunFacts {
   readonly maxExtensionMs: number;
   /** Whether a hard case may kill all nodes at once. */
   readonly mayKillAll: boolean;
-  /** This is undefined if the system does not state it. The failover test then measures one. */
+  /** The system's stated election timeout. If undefined, the failover test measures an election. */
   readonly electionTimeoutMs: Range | undefined;
 }
 
-/** The times of all schedules count from the moment at which this is created. */
+/** Runs the nemeses. The times in their schedules count from the creation of this object. */
 export class Schedulers implements RunningNemesis {
   readonly #nemeses: readonly ScheduledNemesis[];
   readonly #ports: FaultDeps;

@@ -1,3 +1,5 @@
+// Detects the steps of a node that can trigger a fault, such as a candidacy or a snapshot.
+
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
@@ -93,7 +95,7 @@ const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current
   snapshot: (before, current) => (current.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
   'catch-up': (before, current) => (current.snapshotIndex ?? 0) > (before.commitIndex ?? Number.POSITIVE_INFINITY),
   start: (before, current) => (current.boot ?? 0) > (before.boot ?? 0),
-  // A quick change begins and ends between two polls.
+  // Also compare the member counts, because a quick change begins and ends between two polls.
   'config-change': (before, current) =>
     before.membersCommitted !== false &&
     (current.membersCommitted === false || current.members?.length !== before.members?.length),

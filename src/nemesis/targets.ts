@@ -42,7 +42,8 @@ export function parseNodesOption(options: NemesisOptions, nemesis: string, { nod
  */
 const defaultTargets = ['one', 'minority', 'majority', 'leader'] as const;
 /**
- * The same for dense faults. Their scheduler aims them, so most hit just the node that it names.
+ * The default targets with `every=dense`. That scheduler picks a node for each fault, so most
+ * faults should hit only that node.
  */
 const denseTargets = ['one', 'one', 'one', 'minority', 'majority'] as const;
 

@@ -19,7 +19,7 @@ export class Waits {
   /** The latest wait for a step. It has a sleeper of its own, which the step cancels. */
   #stepSleeper: CancellableSleep | null = null;
 
-  /** `endNs` is the end of the nemesis's window, on the cluster's clock. */
+  /** `endNs` ends the nemesis's *window*, the time in which it may act, on the cluster's clock. */
   constructor(cluster: Cluster, endNs: number) {
     this.#cluster = cluster;
     this.#clock = cluster.clock;
@@ -123,7 +123,8 @@ export class Waits {
   }
 
   /**
-   * Resolves to the node that takes such a step after `skipCount` others, or to null on timeout.
+   * Waits for a step of this kind, such as a snapshot, ignoring the first `skipCount`. Resolves to
+   * the node that took it, or to null on timeout.
    */
   forStep(
     kind: DenseStepKind,

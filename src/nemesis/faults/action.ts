@@ -1,3 +1,8 @@
+// The `action` nemesis runs an operator's action, such as a compaction, on one node. The first run
+// is a *rehearsal*, which records the file operations and log lines that the action causes on that
+// node and on one other, the *peer*. Later runs set a breakpoint at one of these events, and inject
+// a fault there. Such a fault is called a *strike*.
+
 import { UsageError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Breakpoint } from '../../cluster/breakpoints.ts';
@@ -34,7 +39,8 @@ export const action: NemesisKind = {
   create: createChooser,
   missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),
   isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
-  // Compose services have no launcher unless their user has added it.
+  // Breakpoints need the harness's launcher program, which Compose services lack by default. So
+  // nodes that the harness does not create get breakpoints only if the options demand them.
   usesBreakpoints: (options, system) =>
     demandsStrikes(options) ||
     (!('fault' in options || 'case' in options) && existingNodesOf(system) === null && maySurviveStrikes(system)),
@@ -67,7 +73,10 @@ function parseBreakpoint(options: NemesisOptions): Breakpoint | null {
   return { when, event, nth: Math.floor(parseNumberOption('action', 'nth', options.get('nth') ?? '1', 1, 1_000_000)) };
 }
 
-/** Followers may have failed for a passing reason, so they keep this share of their turns. */
+/**
+ * If an action seems to work only on the leader, this share of its runs may still go to any node,
+ * because the followers' failures may have been transient.
+ */
 const followerRetryShare = 0.3;
 
 function createChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
@@ -99,7 +108,7 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
     const preferred = points.needsLeader && random.fraction() >= followerRetryShare ? leader : first;
     const shuffled = random.shuffle(namedNodes ?? servingNodes(cluster));
     const [node, ...others] = moveFirst(preferred ?? '', shuffled) as [string, ...string[]];
-    // The peer has the other role, so that it does what it did in the rehearsal.
+    // A follower's peer is the leader if possible, so that its events match those of the rehearsal.
     const [peer = node] = moveFirst(leader ?? '', others);
     const role = node === leader ? 'leader' : 'follower';
 
@@ -126,8 +135,9 @@ function maySurviveStrikes({ survives }: SystemDefinition): boolean {
 }
 
 /**
- * Crashes find the most, so they get most turns. A limited claim such as `kill:target=one` allows
- * none, because that nemesis may have another node down at the time.
+ * Returns the faults that the system claims to survive, with crashes repeated because they find the
+ * most bugs. A limited claim such as `kill:target=one` does not count, because the `kill` nemesis
+ * may already have another node down.
  */
 function survivedFaults(survives: readonly string[] = ['kill', 'pause']): readonly FaultChoice[] {
   const turns = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;

@@ -15,7 +15,7 @@ import { hasExitedByItself } from './outage.ts';
 import { createRollback, followersOf } from './rollback.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
-/** Few systems claim to survive a rollback, so it is no default. */
+/** A rollback is injected only on request, because few systems claim to survive one. */
 const allFaultTypes = [...faultTypes, 'rollback'] as const;
 /** How much of a node's output the evidence quotes. */
 const maxOutputChars = 200;
@@ -57,7 +57,8 @@ export const disk: NemesisKind = {
     };
   },
   needsDiskFaults: true,
-  // The rules for a program's own traces would blame it for what a rollback takes.
+  // A rollback is refused if the nodes write traces, because the trace checks would blame a node
+  // for the entries that the rollback removed.
   isInjectable: ({ disks, system }, options) =>
     disks !== null &&
     (options.has('files') ||
@@ -176,7 +177,10 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
   };
 }
 
-/** On a slow disk, every call counts, because a delay is only counted once it is over. */
+/**
+ * Counts the disk calls that the fault may have affected. For a slow disk these are all calls,
+ * because the counter of delayed calls omits those that are still waiting.
+ */
 function affectedCalls(fault: IoFaultType, { operations, refused }: DiskCounters): number {
   return { slow: operations, full: refused.ENOSPC, eio: refused.EIO }[fault];
 }

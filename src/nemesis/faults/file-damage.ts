@@ -46,7 +46,7 @@ export function damageChooser(options: NemesisOptions, context: NemesisContext):
   });
 }
 
-/** The choice depends only on the run's seed, so that several nemeses agree. */
+/** Picks the minority to damage. It depends only on the seed, so all nemeses pick the same one. */
 function minorityOf(cluster: Cluster): readonly string[] {
   const nodes = seededRandom(cluster.plan.seed).shuffle(servingNodes(cluster));
   return nodes.slice(0, Math.floor((nodes.length - 1) / 2)).sort();
@@ -148,7 +148,10 @@ async function whileDown(
   return evidence;
 }
 
-/** The target's `file` and `offset` are fractions, because a replay in Docker has other files. */
+/**
+ * Damages one of the files. The target gives `file` and `offset` as fractions from 0 to 1, because
+ * the number and sizes of the files differ when a run is replayed in Docker.
+ */
 function damageOne(files: readonly DataFile[], type: 'bitflip' | 'truncate', target: FaultTarget): readonly Damage[] {
   const candidates = files
     .map((file) => ({ file, usedBytes: countUsedBytes(file.content) }))
@@ -170,7 +173,7 @@ function damageOne(files: readonly DataFile[], type: 'bitflip' | 'truncate', tar
   return [{ file, content, sentence: `flipped bit ${bit} of byte ${offset} of ${file.path}` }];
 }
 
-/** Databases preallocate their logs, so megabytes of trailing zeros are no data. */
+/** Returns a file's length without trailing zeros, which are usually preallocated space. */
 function countUsedBytes(content: Uint8Array): number {
   const zeros = Buffer.alloc(4096);
   let end = content.length;
@@ -188,7 +191,7 @@ function rollBack(files: readonly DataFile[], copies: readonly DataFile[]): read
   });
 }
 
-/** Overwriting a file that the node has changed since would be new damage. */
+/** Restores the damaged files, except those that the node has changed in the meantime. */
 async function repair(
   node: string,
   files: readonly DataFile[],

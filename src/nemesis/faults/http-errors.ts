@@ -10,8 +10,8 @@ const name = 'http-errors';
 const moments = ['after', 'before'] as const;
 
 /**
- * A correct caller may take 429 and 503 to mean that nothing was done, so they come after the
- * effect only if the user asks for that.
+ * The statuses to return before and after the stub has handled a request. A correct caller may take
+ * 429 and 503 to mean that nothing was done, so by default they are only returned before.
  */
 const defaultStatuses = { before: [429, 500, 503], after: [500, 502, 504] };
 
@@ -42,7 +42,7 @@ export const httpErrors: NemesisKind = {
     return async ({ system }) => {
       const stubs = stubsOf(system);
       const when = cycle.next();
-      // A fault on one of several stubs lets requests get as far as that one.
+      // Sometimes fail only one stub, so that a request gets past its calls to the other stubs.
       const nodes = named ?? random.pick([stubs, [random.pick(stubs)]]);
       return { nodes, when, status: status ?? random.pick(defaultStatuses[when]), percent };
     };

@@ -10,9 +10,9 @@ import type { MemberNames } from '../../cluster/membership.ts';
  */
 export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'offline'] as const;
 /**
- * With `concurrent`, an operator on every node asks it for changes, without regard for the others.
- * With `absent`, nodes are cut off during several changes, and return with outdated requests.
- * Neither is a default, because many systems expect one change at a time, on the leader.
+ * Adds two shapes that are used only on request, because many systems expect one change at a time,
+ * on the leader. `concurrent` sends changes to all nodes at once. `absent` cuts nodes off during
+ * several changes, and sends them the same, now outdated, requests as they return.
  */
 export const allMembershipShapes = [...membershipShapes, 'concurrent', 'absent'] as const;
 export type MembershipShape = (typeof allMembershipShapes)[number];
@@ -38,7 +38,7 @@ export function membershipStages(
       return [without(nodes, targets), without(nodes, random.shuffle(others).slice(0, targets.length))];
     }
     case 'concurrent': {
-      // The operators have few memberships in mind, so they repeat and undo each other's changes.
+      // Draw from only a few memberships, so that the requests repeat and undo each other.
       const first = without(nodes, targets);
       const choices = [
         first,

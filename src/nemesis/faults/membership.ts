@@ -211,8 +211,9 @@ function createFault(shape: MembershipShape, stages: readonly MemberNames[], clu
 }
 
 /**
- * Creates a fault that asks `via` once to remove nodes. If another leader knows nothing of that,
- * the heal requests no change, because a newer membership would hide what `via` has kept.
+ * Creates a fault that sends the node `via` a single request to remove nodes. If another node leads
+ * by the time of healing, and the removal has not taken effect, healing requests no change. A new
+ * membership entry would hide a bug in which `via` keeps its uncommitted membership.
  */
 function createSingleRemoval(removed: readonly string[], via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };
@@ -241,8 +242,8 @@ export async function changeInTurn(cluster: Cluster, stages: readonly MemberName
   const confirmations: Confirmation[] = [];
   for (const stage of stages) {
     const changed = await changeMembership(cluster, stage, changeTimeoutMs * cluster.timeScale);
-    // A request that timed out may still be on its way. It gets the same time to take effect,
-    // or it could undo the heal, and the removed node would be blamed for lagging.
+    // Wait even if the request failed, because one that timed out may still take effect. If it did
+    // so after healing, the removed node would be blamed for lagging.
     const confirmedBy = await awaitMembership(cluster, stage, confirmTimeoutMs * cluster.timeScale);
     confirmations.push({
       stage,
@@ -265,7 +266,7 @@ async function requestOnce(cluster: Cluster, node: string, stage: MemberNames) {
   return outcome;
 }
 
-/** Deals the stages out to the nodes, and asks each for its own, whatever state it is in. */
+/** Distributes the stages among all nodes, leader or not, and sends the requests in parallel. */
 async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames[]): Promise<Confirmation[]> {
   const nodes = servingNodes(cluster);
   const confirmations: Confirmation[] = [];
@@ -281,7 +282,10 @@ async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames
   return confirmations;
 }
 
-/** Cuts off the learners of the stages. As they return, they are asked for each stage again. */
+/**
+ * Goes through the stages while their learners are cut off. As the partition heals, sends each of
+ * those learners the requests for all stages again.
+ */
 async function changeInAbsence(
   cluster: Cluster,
   stages: readonly MemberNames[],

@@ -21,8 +21,8 @@ import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOpt
 const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
 const faultTypes = [...packetFaults, ...resetFaults] as const;
 /**
- * The faults that are used unless one is named. The other resets aim at the drivers and pools of
- * dependencies.
+ * The faults that are used unless `fault=` is given. The remaining kinds of connection reset are
+ * meant for testing database drivers and connection pools.
  */
 const defaultFaults = [...packetFaults, 'drop-responses'] as const;
 type FaultType = (typeof faultTypes)[number];

@@ -93,8 +93,8 @@ export function createOutage(
 }
 
 /**
- * Whether requests must confirm the state of a node's process. The simulator's own state needs no
- * confirmation, and a dependency takes no such requests.
+ * Whether the evidence for a fault on this node should include a request to it. That is needless in
+ * a simulation, which knows each process's state, and a dependency has no status to request.
  */
 export function isProbed(cluster: Cluster, node: string): boolean {
   return cluster.backend !== 'sim' && servingNodes(cluster).includes(node);

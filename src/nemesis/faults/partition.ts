@@ -152,7 +152,8 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   const probe = cluster.partitions.probe?.bind(cluster.partitions);
-  // With more than two sides, only the middle node reaches a majority, and its log may be too old.
+  // A bridge between more than two sides does not count as leaving a quorum. Only the middle node
+  // reaches a majority, and its log may be too old for it to be elected.
   const isStar = shape === 'bridge' && groups.length > 3;
   const description = describePartition(shape, groups);
 
@@ -171,7 +172,7 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
 type Cut = Pick<Fault, 'inject' | 'heal'>;
 type Probe = () => Promise<readonly Link[]>;
 
-/** A cut that cannot leak. It took effect if it dropped one of the nodes' own packets. */
+/** Cuts links in a simulation. The cut counts as effective if it dropped at least one packet. */
 function countedCut(cluster: Cluster, links: readonly Link[]): Cut {
   // Another fault may have cut some of the links earlier.
   let earlierPackets = 0;

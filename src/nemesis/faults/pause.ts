@@ -40,7 +40,7 @@ export const pause: NemesisKind = {
         return { ...(await targets.choose(cluster, first)), method: preferred, line: lines.next() };
       }
       const method = cluster.pauseMethods.includes(preferred) ? preferred : cluster.pauseMethods[0];
-      // Only a started cluster knows what its engine lacks.
+      // This cannot be checked earlier: the supported methods are known once the cluster runs.
       if (method !== preferred && options.get('method') === preferred) {
         throw new UsageError('bad-option', `pause:method=${preferred} does not work on this engine`, {
           remedy: `Omit the method, or use method=${method}. See \`raft-chaos doctor\`.`,
@@ -50,7 +50,7 @@ export const pause: NemesisKind = {
       return { target, method, ...chosen };
     };
   },
-  // Only Compose services can lack it. Other nodes are then paused by a signal.
+  // Only Compose services can fail this requirement. Other nodes fall back to SIGSTOP.
   features: () => ['freezer'],
   usesBreakpoints: ({ method }) => method === 'thread',
   isInjectable: ({ pauseMethods, breakpoints }, options) => {

@@ -126,7 +126,7 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
       };
     },
   };
-  // Only numbered crash points must all be reached for a verdict.
+  // For `call=N`, record whether the node reached that call, because the verdict depends on it.
   if (typeof call !== 'number') {
     return fault;
   }

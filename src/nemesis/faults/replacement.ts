@@ -24,13 +24,13 @@ import { isServing } from './rolling.ts';
 const statusTimeoutMs = 1000;
 const retryIntervalMs = 250;
 const removeTimeoutMs = 5000;
-/** Longer than other faults usually keep a majority down. */
+/** This timeout is longer than other faults usually keep a majority down. */
 const joinTimeoutMs = 30_000;
 
 /** The latest replacement in each cluster. */
 const replacements = new WeakMap<Cluster, Replacement>();
 
-/** With `isRunning`, the first request to remove the node comes before it is killed. */
+/** Creates the fault. If `isRunning`, the removal is first requested before the node is killed. */
 export function createReplacement(node: string, isRunning: boolean, cluster: Cluster): Fault {
   const replacement = new Replacement(node, cluster);
   const after = (timeoutMs: number) => deadlineAfter(cluster.clock, timeoutMs * cluster.timeScale);
@@ -71,7 +71,7 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
   };
 }
 
-/** Goes on with a replacement that is under way. Resolves to what keeps it from finishing. */
+/** Continues an unfinished replacement, if any. If it still fails, resolves to the reason. */
 export async function finishReplacement(cluster: Cluster, deadline: Deadline): Promise<RecoveryValue['unreplaced']> {
   const replacement = replacements.get(cluster);
   await replacement?.finish(deadline);
@@ -92,7 +92,7 @@ class Replacement {
   /** A later fault may also wait for this replacement, and their steps must not overlap. */
   #isBusy = false;
   #requestCount = 0;
-  /** Describes the new node's last exit, of which the verdict warns. */
+  /** Describes the last time that the new node exited while joining. This becomes a warning. */
   #joinExit: string | undefined;
   /** The commit index that the new node must reach. */
   #goalIndex: number | undefined;
@@ -122,7 +122,10 @@ class Replacement {
     return this.#advanceUntil(() => this.step === 'done', deadline);
   }
 
-  /** A new node may exit or be slow if it cannot reach the cluster, but also because of a bug. */
+  /**
+   * Warns if the new node exited or was slow to join. Neither fails the run, because the cause may
+   * be another fault and not a bug.
+   */
   warnings(): string[] {
     const late = `a replacement was still at its step "${this.step}" when its fault ended, and had to go on afterwards`;
     return [this.#joinExit ?? [], this.step === 'done' ? [] : late].flat();
@@ -174,7 +177,10 @@ class Replacement {
     return false;
   }
 
-  /** Asks only the leader, because a follower might forward the request after a later one. */
+  /**
+   * Requests the change from the leader, and resolves to whether it succeeded. A follower might
+   * forward the request so late that it undoes a later step.
+   */
   async #request(action: 'removeMember' | 'addMember'): Promise<boolean> {
     const cluster = this.#cluster;
     const { actions, status } = cluster.system;

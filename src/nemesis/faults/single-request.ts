@@ -7,8 +7,9 @@ import type { Evidence } from '../nemesis.ts';
 const minPendingMs = 100;
 
 /**
- * Sends an operator's request that a hard case keeps from completing. So its evidence is not the
- * change itself, but that the node has accepted the request, or has left it unanswered for a while.
+ * Sends an operator's request, such as a leadership transfer, that a hard case prevents from
+ * completing. The request counts as effective if the node accepted it, or took at least
+ * `minPendingMs` to fail it.
  */
 export async function sendSingleRequest(
   { clock, timeScale }: Cluster,

@@ -13,7 +13,7 @@ import { counted, type Evidence, type Fault, type FaultTarget, quote } from '../
 import { parseNumberOption } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 
-/** A change of state, such as an election, takes about this many log lines. */
+/** The thread stops at one of this many next log lines, about as many as an election prints. */
 export const maxLine = 8;
 const lineTimeoutMs = 3000;
 const pollIntervalMs = 50;
@@ -59,7 +59,7 @@ export function createThreadPause(target: FaultTarget, cluster: Cluster): Fault 
     description: `${nodes.join(' ')} (one thread)`,
     verb: 'pause a thread of',
     effects: [{ kind: 'paused', nodes }],
-    // A leader may go on sending heartbeats while it is stuck, so no successor is due.
+    // Progress is not required, because a stuck leader's heartbeats may prevent an election.
     leavesQuorum: false,
     hit: nodes,
     inject: async () => {

@@ -44,7 +44,8 @@ export const transfer: NemesisKind = {
 
 /**
  * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader
- * reports its membership, only voters are chosen. Dense transfers have no time to ask it.
+ * reports its membership, only voters are chosen. With `every=dense`, which sets `knownLeader`, the
+ * leader is not queried, because that would delay the fault.
  */
 async function chooseTransferees(
   hops: number,

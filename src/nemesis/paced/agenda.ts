@@ -1,6 +1,9 @@
-// The order of a paced run. Nemeses take turns. Each makes a *pass* through its hard cases, retries
-// those that it missed, and goes on with plain faults; then it begins another pass. The seed
-// shuffles both orders. A run without a time limit lasts until the first cases are all done.
+// Decides the order of paced faults. The nemeses take turns, and each turn is one *round*: either a
+// hard case, or a *plain fault*, which is a single fault without a script.
+//
+// Each nemesis works in *passes*. In a pass, it plays its hard cases, retries the ones that did not
+// reach their situation, and then injects some plain faults. The seed shuffles the turns and the
+// cases. A run without a time limit lasts until every nemesis has played its first pass's cases.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
@@ -15,14 +18,17 @@ export const hardCases: readonly HardCase[] = [...electionCases, ...logCases, ..
 
 export type PacedNemesis = ScheduledNemesis<'paced'>;
 
-/** Enough for every shape of partition, and for every target. */
+/** This many plain faults are enough to cover every partition shape and every target. */
 const plainFaultsPerPass = 6;
 const owedPlainFaults = 2;
-/** A nemesis gets one more turn in each rotation for so many hard cases. */
+/** For every this many hard cases, a nemesis gets one extra turn in each rotation. */
 const casesPerTurn = 3;
-/** Each action needs a turn without a fault before it can be interrupted. */
+/**
+ * The `action` nemesis gets extra turns, because it must observe an action once without a fault
+ * before it can interrupt that action.
+ */
 const actionTurns = 4;
-/** A case is played until it is reached, or has been raced so often, or missed so often. */
+/** A case is given up for this pass after this many misses, or this many races and stalls. */
 const maxAttempts = 3;
 
 interface Pass {
@@ -34,7 +40,7 @@ interface Pass {
 
 export class Agenda {
   readonly #lenders: readonly PacedNemesis[];
-  /** These nemeses get turns. The others only lend their faults. */
+  /** These nemeses get turns. Any other nemesis only supplies faults to their hard cases. */
   readonly #nemeses: readonly PacedNemesis[];
   readonly #random: Random;
   readonly #turns: ShuffledCycle<PacedNemesis>;
@@ -54,14 +60,15 @@ export class Agenda {
     return this.#lenders.find(({ nemesis }) => nemesis.name === kind);
   }
 
-  /** Returns the nemeses that are still owed a fault, in the order in which they were given. */
+  /** Returns the nemeses that have yet to inject their first fault, in the user's order. */
   get waiting(): readonly PacedNemesis[] {
     return this.#nemeses.filter(({ roundCount, schedule }) => roundCount === 0 && !schedule.playsOnlyCases);
   }
 
   /**
-   * Returns the nemeses that have had no round, or have yet to finish their first hard cases. A run
-   * of several nemeses is meant to be broad, so after that each is owed a few plain faults.
+   * Returns the nemeses for which a run without a time limit must continue. At first, these are the
+   * nemeses that have had no round, or have cases left in their first pass. After that, if the run
+   * has several nemeses, each must also inject a few plain faults.
    */
   get unfinished(): readonly PacedNemesis[] {
     const inFirstPass = this.#nemeses.filter((paced) => this.#passOf(paced).isFirst);
@@ -81,7 +88,7 @@ export class Agenda {
     return [...planned].filter((hardCase) => !this.#played.has(hardCase));
   }
 
-  /** Whether a nemesis has only repairs, and the system has proved unable to play any of them. */
+  /** Whether a nemesis plays only cases of `repair-cases.ts`, and all have proved unreachable. */
   isOutOfRepairs(paced: PacedNemesis): boolean {
     const isRuledOut = (hardCase: HardCase) => hardCase.isRepair && this.#played.get(hardCase) === 'unreachable';
     return paced.schedule.playsOnlyCases && this.#casesOf(paced).every(isRuledOut);
@@ -98,7 +105,10 @@ export class Agenda {
     return ++paced.roundCount;
   }
 
-  /** Returns null if a plain fault is next. A case stays next until `recordResult`. */
+  /**
+   * Returns the next hard case, or null if a plain fault is next. The same case is returned until
+   * `recordResult` is called.
+   */
   nextCase(paced: PacedNemesis): HardCase | null {
     let pass = this.#passOf(paced);
     if (pass.queue.length === 0 && pass.plainFaultsLeft <= 0) {
@@ -111,7 +121,11 @@ export class Agenda {
     return pass.queue[0]?.hardCase ?? null;
   }
 
-  /** `suspectCount` is the number of nodes that may have been the leader. Each gets attempts. */
+  /**
+   * Removes the current case from the queue, and queues it again if it deserves a retry.
+   * `suspectCount` is the number of nodes that may be the leader, which is 1 unless the leader has
+   * to be guessed. A missed case gets `maxAttempts` for each of these nodes.
+   */
   recordResult(paced: PacedNemesis, { kind }: CaseResult, suspectCount: number): void {
     const { queue } = this.#passOf(paced);
     const entry = queue.shift()!;
@@ -119,7 +133,8 @@ export class Agenda {
     if ((kind === 'raced' || kind === 'stalled') && ++entry.raced < maxAttempts) {
       queue.push(entry);
     } else if (kind === 'missed' && ++entry.missed < maxAttempts * suspectCount) {
-      // A wrong guess leaves the leader in place, so the next node is tried right away.
+      // A wrong guess leaves the leader in place, so retry at once with the next guess. When all
+      // nodes have been tried, move the case to the end of the queue.
       queue.splice(entry.missed % suspectCount === 0 ? queue.length : 0, 0, entry);
     }
   }

@@ -1,10 +1,10 @@
-// Watches how a cluster reacts to paced faults: through its nodes' status, and its clients'
-// successes. Every wait has a limit and ends with the run. A wait that times out is no verdict;
-// only the checkers give one.
+// Watches how a cluster reacts to paced faults, through its nodes' status and its clients' writes.
+// The methods named `for...` wait for a reaction. Every wait has a timeout, and ends with the run.
+// A timeout does not fail the run; only the checkers can do that.
 //
-// Without a status, the leader is the one node that acknowledges writes. If all nodes do, because
-// they forward them, each is taken for the leader in turn. It was the leader if the others stop
-// acknowledging writes when it is lost.
+// If the system defines no `status`, the leader is the one node that acknowledges writes. If all
+// nodes do, because they forward writes, the leader is guessed, trying each node in turn. A guess
+// was right if writes stall when that node is disabled.
 
 import { present } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
@@ -15,29 +15,35 @@ import type { DenseStepKind } from '../../system/observer.ts';
 import type { AcknowledgedWrite, FaultDeps, Write, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
 
-/** Of several writes in a row, the followers also learn that the first ones are committed. */
+/** After this many writes in a row, the followers also know that the first one is committed. */
 export const fewWrites = 3;
 
 const statusTimeoutMs = 1000;
-/** The length of an election until one has been measured, and the least that counts then. */
+/** The election timeout that is assumed until one is measured, and the minimum once it is. */
 const assumedElectionMs = 1000;
 const minElectionMs = 300;
-/** A failover takes the shortest of the nodes' timeouts, so the longest is about this much more. */
+/**
+ * The longest election timeout is estimated as a measured failover times this factor, because a
+ * failover only takes as long as the shortest of the nodes' timeouts.
+ */
 const timeoutSpread = 1.25;
 const pollsPerElection = 12;
-/** Both exceed the outage that the progress check allows a system with stated timeouts. */
+/**
+ * A *long fault* lasts at least this many milliseconds, and this many election timeouts. That is
+ * longer than the outage that the progress check tolerates if the system states its timeouts.
+ */
 const minLongFaultMs = 5000;
 const electionsPerLongFault = 7;
-/** So many writes in a row from one node show that the others accept none. */
+/** If one node acknowledges this many writes in a row, the others are assumed to accept none. */
 const writesPerSample = 12;
-/** Writes have stalled after so many of their usual intervals, but no sooner than `minStallMs`. */
+/** Writes count as stalled after this many of their usual intervals, and at least `minStallMs`. */
 const intervalsPerStall = 8;
 const minStallMs = 100;
 
 export interface ElectionTimes {
   /** The longest election timeout, if the system states it. */
   readonly statedMs: number | undefined;
-  /** After this long without service, the progress check has its evidence. */
+  /** How long clients must go unserved before the progress check can report a failed failover. */
   readonly failoverTimeoutMs: number | undefined;
 }
 
@@ -49,7 +55,7 @@ export class ClusterWatch {
   readonly #wait: Waits;
   readonly #times: ElectionTimes;
   #failoversMs: number[] = [];
-  /** The writes before the current round, when the cluster was healthy. */
+  /** The last writes that were acknowledged before the current fault or hard case began. */
   #sample: readonly Write[] = [];
   #guessCount = 0;
   #recoveryObstacle = '';
@@ -78,7 +84,10 @@ export class ClusterWatch {
     return this.hasStatus || this.soleWriter() !== null;
   }
 
-  /** Whether a fault can follow a node's step at once. A poll comes many messages too late. */
+  /**
+   * Whether the harness sees inside the nodes, and so can inject a fault at the instant of a step
+   * such as an election. Otherwise it polls their status, and notices a step many messages later.
+   */
   get seesSteps(): boolean {
     return isMonitored(this.#cluster);
   }
@@ -94,7 +103,7 @@ export class ClusterWatch {
     return Math.max(minLongFaultMs, electionsPerLongFault * (this.#times.statedMs ?? 0), 2 * this.electionMs);
   }
 
-  /** The longest wait for a reaction that a healthy majority owes. */
+  /** The longest wait for a healthy majority to react, for example by electing a leader. */
   get reactionTimeoutMs(): number {
     return Math.max(this.longFaultMs, this.#times.failoverTimeoutMs ?? 0);
   }
@@ -134,12 +143,15 @@ export class ClusterWatch {
     return this.nodes.filter((node) => !excluded.includes(node));
   }
 
-  /** Sleeps for so many election timeouts, or until the time limit. */
+  /** Sleeps for the given number of election timeouts, or until the time limit. */
   sleep(elections: number): Promise<void> {
     return this.#wait.sleep(Math.max(0, Math.min(elections * this.electionMs, this.#wait.remainingMs())));
   }
 
-  /** Sends no request if it can, because a script of the run would lack it, and so might differ. */
+  /**
+   * Reads a node's status, without a request if possible. A replay of the recorded faults would not
+   * send that request, and so might take a different course.
+   */
   async status(node: string): Promise<ReportedStatus | null> {
     const inspectStatus = this.#cluster.inspector?.status;
     if (!inspectStatus) {
@@ -167,7 +179,10 @@ export class ClusterWatch {
     });
   }
 
-  /** Without a status, this is the next node to acknowledge a write. Null on timeout. */
+  /**
+   * Waits for one of `nodes` to lead, and resolves to null on timeout. If the system has no
+   * `status`, the next node to acknowledge a write counts as the leader.
+   */
   forLeader(nodes: readonly string[], timeoutMs = this.reactionTimeoutMs): Promise<ReportedStatus | null> {
     if (this.hasStatus) {
       return this.forStatus(nodes, ({ isLeader }) => isLeader, timeoutMs);
@@ -196,14 +211,14 @@ export class ClusterWatch {
     return successor;
   }
 
-  /** Like `forSuccessor`, but resolves in the very step of the election if steps can be seen. */
+  /** Like `forSuccessor`, but resolves at the instant of the election if `seesSteps` is true. */
   async forElected(nodes: readonly string[]): Promise<string | null> {
     return this.seesSteps ? this.#forExactStep('elected', nodes) : ((await this.forSuccessor(nodes))?.node ?? null);
   }
 
   /**
-   * Resolves to one of `nodes` as it takes such a step or, if steps cannot be seen, once its status
-   * shows the step's result. Null on timeout.
+   * Waits for one of `nodes` to take a step of this kind. If `seesSteps` is false, it polls for a
+   * status that satisfies `showsResult` instead. Resolves to the node, or to null on timeout.
    */
   async forStep(kind: DenseStepKind, nodes: readonly string[], showsResult: (status: ReportedStatus) => boolean) {
     if (this.seesSteps) {
@@ -219,8 +234,8 @@ export class ClusterWatch {
   }
 
   /**
-   * Lets the cluster recover, and serve a little. Resolves to its leader, or to null if it has
-   * none, or has not recovered within `timeoutMs`.
+   * Waits for the cluster to recover and acknowledge a few writes. Resolves to its leader, or to
+   * null if it has none, or has not recovered within `timeoutMs`.
    */
   async forCalm(random: Random, timeoutMs: number): Promise<ReportedStatus | null> {
     const recovery = await this.#forRecovery(timeoutMs);
@@ -236,7 +251,8 @@ export class ClusterWatch {
     const isFirstSample = this.#sample.length === 0;
     this.#sample = this.#writes.acknowledged().slice(-writesPerSample);
     if (isFirstSample && !this.knowsLeader) {
-      // If the system has no leader, the failover test has measured an ordinary gap between writes.
+      // Discard measured failovers that are too short to be real. In a leaderless system, the
+      // measurement was just an ordinary gap between writes.
       this.#failoversMs = this.#failoversMs.filter((durationMs) => durationMs >= this.#stallMs());
     }
 
@@ -252,12 +268,12 @@ export class ClusterWatch {
   }
 
   /**
-   * Waits until all nodes have committed what the leader had when it was first seen or, without
-   * commit indexes, until they serve clients. Resolves to null on timeout.
+   * Waits until all nodes have committed the entries that the leader had when this wait first saw
+   * it. If the system reports no commit indexes, waits until clients are served. Null on timeout.
    */
   #forRecovery(timeoutMs: number): Promise<'caught-up' | 'serving' | null> {
     const sinceNs = this.nowNs();
-    // Followers may refuse all writes, so after a while those of any node will do.
+    // Followers may refuse all writes, so after a while a write on any one node is enough.
     const isServing = (): boolean =>
       this.#writes.haveAllWritten() ||
       this.#acknowledged(this.nodes, sinceNs + (this.longFaultMs / 2) * 1e6).length > 0;
@@ -302,7 +318,7 @@ export class ClusterWatch {
     return this.#writes.acknowledged().filter(({ node, startNs }) => startNs >= sinceNs && nodes.includes(node));
   }
 
-  /** The shortest time without acknowledged writes that is no accident. */
+  /** Returns the shortest gap between acknowledged writes that counts as an outage. */
   #stallMs(): number {
     const times = this.#sample.map(({ startNs }) => startNs / 1e6);
     const intervalMs = times.length < 2 ? 0 : (Math.max(...times) - Math.min(...times)) / (times.length - 1);

@@ -1,5 +1,7 @@
-// The hard cases of leadership: who may be elected, and who may still act as the leader. Sections
-// are those of the Raft paper.
+// The hard cases of leadership: who may be elected, and who may still act as the leader.
+// `hard-case.ts` explains what a case's results mean. Section numbers refer to the Raft paper.
+//
+// To "disable" a node is to cut it off, pause it or kill it, depending on the nemesis.
 
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
@@ -25,7 +27,16 @@ const needsFullRestart: CaseResult = {
   outcome: 'it kills all nodes, which needs --final-restart all',
 };
 
-/** A candidate has the voters' last term, but lacks committed entries (section 5.4.1). */
+/**
+ * Lets a follower campaign whose log ends in the right term, but is too short (section 5.4.1).
+ *
+ * 1. Keep one follower, the candidate, away from the leader while the other nodes commit writes.
+ * 2. Take the leader away from the other followers, the voters.
+ * 3. Let the candidate ask for votes. With more than three nodes, a partition forms a star around
+ *    the candidate, so that no other node reaches a majority. Otherwise it races the voters.
+ *
+ * This exposes voters that do not compare log lengths. Electing the candidate loses the writes.
+ */
 const laggingCandidate: HardCase = {
   name: 'lagging-candidate',
   nemeses: ['partition', 'kill'],
@@ -47,29 +58,41 @@ const laggingCandidate: HardCase = {
       return awaitSoleCandidate(context, candidate, voters);
     }
     if (nemesis === 'partition') {
-      // The candidate's timer gets a head start.
+      // Give the candidate's election timer a head start over the voter's.
       await watch.sleep(0.5);
       await context.disable(leader);
       return raceVoters(context, candidate, voters, lag);
     }
 
-    // The winner will have forgotten its commit index, and need several messages for the backlog.
+    // Build a backlog that takes several messages to replicate. The next leader has to send it just
+    // after a restart, when it may have forgotten its commit index.
     await watch.forWrites(backlogWrites, watch.except(candidate), watch.longFaultMs / 2);
-    // A voter that has just started knows no leader, and waits a whole timeout before it campaigns.
+    // Restart the voters too. They then know no leader, and wait a whole election timeout before
+    // they campaign, which gives the candidate time to ask first.
     const [outage] = await Promise.all([context.disable(...voters), context.disable(leader)]);
     await lag.heal();
     return raceVoters(context, candidate, voters, outage);
   },
 };
 
-/** A candidate has the longest log, but an older last term (section 5.4.1). */
+/**
+ * Lets a node campaign whose log is the longest, but ends in an older term (section 5.4.1).
+ *
+ * 1. Cut off the leader, and let clients fill its log with entries that it cannot commit.
+ * 2. Let the other nodes elect a successor, but limit the load so that their logs stay shorter.
+ * 3. Take the successor away, and reconnect the old leader to the remaining nodes, the voters.
+ *
+ * This exposes voters that compare the lengths of logs but not their last terms. Electing the old
+ * leader loses the entries that the successor has committed.
+ */
 const outdatedCandidate: HardCase = {
   name: 'outdated-candidate',
   nemeses: ['partition'],
   title: 'an old leader campaigns with a log that is longer, but from an older term',
   play: async (context) => {
     const { leader, followers, watch, load } = context;
-    // A write that a follower keeps for the successor would lengthen the wrong log.
+    // If followers forward writes, stop their clients. A follower could hold a write until the
+    // successor is elected, and so lengthen the successor's log.
     const forwards = watch.soleWriter() === null;
     if (forwards) {
       load.restrict({ nodes: [leader] });
@@ -78,8 +101,8 @@ const outdatedCandidate: HardCase = {
     const cutNs = watch.nowNs();
     const isolation = await context.disable(leader);
     await watch.sleep(0.3);
-    // The old leader's clients may be redirected to the successor, and lengthen its log instead.
-    // Without a status, one write is needed to show the successor.
+    // If followers do not forward writes, stop the old leader's clients, which may be redirected to
+    // the successor. A system without `status` needs one write to reveal who the successor is.
     const writers = forwards ? [leader] : [];
     load.restrict(watch.hasStatus ? { nodes: writers } : { nodes: followers, maxWrites: 1 });
     const successor = await watch.forSuccessor(followers);
@@ -87,8 +110,10 @@ const outdatedCandidate: HardCase = {
       return noSuccessor;
     }
 
-    // The successor commits one write, whose loss clients would see, unless that evens the logs.
-    // Without indexes, assume that it has begun its term with an empty entry.
+    // `lead` is how many more entries the old leader has than the successor. If the lead allows it,
+    // commit one write on the successor, so that clients would notice the loss of its entries. If
+    // the status has no log indexes, estimate the lead as the old leader's unanswered writes, minus
+    // one for the empty entry with which the successor probably began its term.
     await watch.sleep(0.05);
     let lead = (await logLead(context, leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 1;
     if (!watch.hasStatus) {
@@ -108,7 +133,8 @@ const outdatedCandidate: HardCase = {
       return raceVoters(context, leader, voters, isolation);
     }
 
-    // Its connections need a while to recover. It has reached a voter once it knows the new term.
+    // Reconnect the old leader to the voters only. Its connections need a while to recover, so wait
+    // until it learns the new term. If the system reports no terms (term 0), wait a fixed time.
     await Promise.all([context.separate(leader, successor.node), context.separate(...followers)]);
     await isolation.heal();
     if (successor.term === 0) {
@@ -127,8 +153,8 @@ async function logLead({ watch }: CaseContext, node: string, other: string): Pro
 }
 
 /**
- * Only the candidate reaches a majority, so it is the one on which the voters decide. Waits for
- * them to give up on their leader, and then for the candidate's timeout.
+ * Waits to see whether `candidate`, the only node that can reach a majority, is elected. The wait
+ * allows for the voters to give up on their leader, and for the candidate's election timeout.
  */
 async function awaitSoleCandidate(
   { watch, load }: CaseContext,
@@ -138,7 +164,7 @@ async function awaitSoleCandidate(
   if ((await watch.forLeader([candidate], 1.6 * watch.electionMs)) !== null) {
     load.restrict(null);
     await watch.forWrites(fewWrites, [candidate]);
-    // Without a status, this write may as well have been forwarded to a leader that was missed.
+    // If the leader was only guessed, the candidate may have forwarded its write to the real one.
     return watch.knowsLeader ? reached(`${candidate} was elected`) : missed('the leader was not found');
   }
   const status = await watch.status(candidate);
@@ -153,9 +179,12 @@ async function awaitSoleCandidate(
 }
 
 /**
- * With three nodes, the voter reaches a majority whenever the candidate does. Many voters ignore
- * candidates until they time out themselves, and so would always ask first. Therefore the two are
- * kept apart until neither has a leader, which gives the candidate about an even chance.
+ * Heals the `separation` between the candidate and the voters, and reports who is elected. This is
+ * used when a voter can win too, as is always so with three nodes.
+ *
+ * In many systems, a voter ignores candidates until its own election timeout, and so would always
+ * campaign first. The separation therefore lasts one more timeout, until neither side has a leader.
+ * That gives the candidate about an even chance.
  */
 async function raceVoters(
   { watch, load }: CaseContext,
@@ -183,14 +212,23 @@ async function raceVoters(
       };
 }
 
-/** A leader gets reads and writes after its successor has committed (section 8). */
+/**
+ * Sends requests to a leader that may not know that it has been replaced (section 8).
+ *
+ * 1. Disable the leader, possibly with some followers, but leave a majority.
+ * 2. Wait for that majority to elect a successor and commit writes.
+ * 3. Send reads and writes to the old leader.
+ *
+ * This exposes stale reads, and writes that are acknowledged without a majority.
+ */
 const deposedLeader: HardCase = {
   name: 'deposed-leader',
   nemeses: ['partition', 'pause'],
   title: 'clients send requests to a leader that has already been replaced',
   play: async (context) => {
     const { nemesis, leader, followers, watch, load, random } = context;
-    // Its clients are held back, or all would hang in requests that began too early to be stale.
+    // Hold back the leader's clients until step 3. Otherwise they would all be blocked in requests
+    // that began before the successor's writes, and such requests may legally return old values.
     load.restrict({ nodes: followers });
     const loyal = followers.slice(0, random.integer(0, context.minorityCount - 1));
     const majority = watch.except(leader, ...loyal);
@@ -216,8 +254,13 @@ const deposedLeader: HardCase = {
 };
 
 /**
- * Two candidates with complete logs, which cannot reach each other, ask the same voters in the same
- * term (section 5.2). The voters are paused, so that both requests are waiting when they resume.
+ * Makes two candidates ask the same voters for their votes in the same term (section 5.2).
+ *
+ * 1. Stop the load, so that all logs are complete.
+ * 2. Cut the link between two followers, and pause all other nodes, the voters.
+ * 3. When both followers have campaigned, resume the voters, which find both requests waiting.
+ *
+ * This exposes a node that votes twice in a term, which can produce two leaders.
  */
 const rivalCandidates: HardCase = {
   name: 'rival-candidates',
@@ -234,7 +277,8 @@ const rivalCandidates: HardCase = {
       context.separate(...candidates),
     ]);
 
-    // With pre-votes, or without terms in the status, the terms stay equal until the timeout.
+    // Wait until both candidates are in the same new term. If the system uses pre-votes or reports
+    // no terms, no new term appears, and the wait just times out.
     const readTerms = async () => [...new Set((await watch.statuses(candidates)).map(({ term }) => term))];
     const haveCampaigned = async (): Promise<boolean> => {
       const [term = 0, ...others] = await readTerms();
@@ -258,14 +302,23 @@ const rivalCandidates: HardCase = {
   },
 };
 
-/** A voter restarts, and must remember its vote; or a candidate stalls, and gets its votes late. */
+/**
+ * Stops a node in the middle of an election.
+ *
+ * 1. Disable the leader, and wait until a follower campaigns.
+ * 2. A moment later, kill a voter or pause the candidate, depending on the nemesis.
+ *
+ * The kill exposes a voter that forgets its vote when it restarts. The pause exposes a candidate
+ * that counts votes which arrive after another node has been elected.
+ */
 const interruptedElection: HardCase = {
   name: 'interrupted-election',
   nemeses: ['pause', 'kill'],
   title: 'a node stops in the middle of an election',
   play: async (context) => {
     const { nemesis, leader, followers, watch, random } = context;
-    // An election is over before a poll can show it, unless it lacks a majority.
+    // Polling is too slow to catch an election in progress. If the harness has to poll, it also
+    // disables enough followers that the election cannot finish.
     const absent = watch.seesSteps ? [leader] : [leader, ...followers.slice(0, context.minorityCount)];
     if (nemesis === 'kill' && !context.mayKillAll && absent.length + 1 === watch.nodes.length) {
       return needsFullRestart;
@@ -297,7 +350,11 @@ const interruptedElection: HardCase = {
   },
 };
 
-/** If the status names no leader, a node counts as a candidate once it must have timed out. */
+/**
+ * Resolves to one of `nodes` when it campaigns, or to null on timeout. If the system's status does
+ * not say which leader a node follows, this looks for a new term instead. Failing that, it assumes
+ * that the first node is campaigning once an election timeout has passed.
+ */
 async function awaitCandidate({ watch, initial }: CaseContext, nodes: readonly string[]): Promise<string | null> {
   if (watch.seesSteps || initial.leader !== undefined) {
     return watch.forStep('candidacy', nodes, ({ leader }) => !leader);

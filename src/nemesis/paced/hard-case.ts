@@ -1,5 +1,6 @@
 // A hard case is a situation that a consensus protocol must get right, and that random faults
-// rarely bring about. It is played with ordinary faults, so it is replayed and shrunk as they are.
+// rarely bring about. To *play* a case is to run the script that builds this situation. The script
+// injects ordinary faults, so replay and shrinking need no special support.
 
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
@@ -13,15 +14,18 @@ export type CaseNemesis = keyof typeof faultVerbs;
 export interface HardCase {
   /** The variants of a case share its name. */
   readonly name: string;
-  /** Each of these plays it with its own faults. */
+  /** Each of these nemeses plays the case, using its own kind of fault to disable nodes. */
   readonly nemeses: readonly CaseNemesis[];
-  /** It borrows the faults of these nemeses, which must take part in the run's hard cases. */
+  /** The case also injects faults of these nemeses, so the run must include them. */
   readonly needs?: readonly string[];
-  /** Such a case is played only if `case=` names it. It may borrow the `action` nemesis too. */
+  /**
+   * Marks the slow cases of `repair-cases.ts`, which are played only if `case=` names them. They
+   * also use the `action` nemesis, if the run includes it.
+   */
   readonly isRepair?: true;
-  /** This sentence names no nodes, because it also stands for a case that was never played. */
+  /** Describes the case in reports. It names no nodes, because unplayed cases are listed too. */
   readonly title: string;
-  /** Afterwards, the caller heals the remaining faults and restores the load. */
+  /** Builds the situation. The caller then heals the remaining faults and restores the load. */
   play(context: CaseContext): Promise<CaseResult>;
 }
 
@@ -31,11 +35,13 @@ export function participantsOf({ nemeses, needs = [], isRepair }: HardCase): rea
 }
 
 /**
- * - `reached`: the status or the clients have shown the situation.
- * - `raced`: they have, but chance decided which node led or acted first, so it is repeated.
- * - `stalled`: the cluster did not get over it in time. Unless it stays stuck, it is repeated.
+ * Says whether a case built its situation. The checkers decide whether the system was correct.
+ *
+ * - `reached`: the nodes' status or the clients' results show that the situation arose.
+ * - `raced`: it arose, but chance decided which node led or acted first. The case is repeated.
+ * - `stalled`: the cluster did not recover in time. If it recovers later, the case is repeated.
  * - `missed`: the situation did not arise, and the case is retried.
- * - `unreachable`: a retry would miss it for the same reason.
+ * - `unreachable`: the situation did not arise, and a retry would fail for the same reason.
  */
 export interface CaseResult {
   readonly kind: 'reached' | 'raced' | 'stalled' | 'missed' | 'unreachable';
@@ -44,7 +50,7 @@ export interface CaseResult {
 }
 
 export interface CaseFault {
-  /** Whether it has shown an effect so far. Some effects are only counted when it is healed. */
+  /** Whether the fault has shown an effect so far. Some effects are only counted on healing. */
   readonly isEffective: boolean;
   heal(): Promise<void>;
 }
@@ -72,7 +78,10 @@ export interface CaseContext {
   stop(nemesis: 'kill' | 'pause', node: string): Promise<CaseFault>;
   /** Injects any fault of a nemesis that the case `needs`. */
   inject(nemesis: string, target: FaultTarget): Promise<CaseFault>;
-  /** See `FaultDeps.staysStuck`, which gives the checks their evidence. It restores the load. */
+  /**
+   * Restores the load, and waits for the cluster to make progress. Resolves to true if it stays
+   * stuck, which the history then shows to the checkers.
+   */
   staysStuck(): Promise<boolean>;
   /** Runs each of the system's actions on these nodes, if the `action` nemesis takes part. */
   runActions(nodes: readonly string[], leader: string): Promise<void>;

@@ -1,5 +1,7 @@
-// The hard cases of replication: logs that lag or diverge, and their repair. Sections and figures
-// are those of the Raft paper.
+// The hard cases of replication: logs that lag or diverge, and their repair. `hard-case.ts`
+// explains what a case's results mean. Section and figure numbers refer to the Raft paper.
+//
+// To "disable" a node is to cut it off, pause it or kill it, depending on the nemesis.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
@@ -16,7 +18,16 @@ import {
   tookNoSnapshot,
 } from './hard-case.ts';
 
-/** Of a bare majority, hardly any node has the latest commits, and all are needed for the next. */
+/**
+ * Leaves the smallest possible majority running, with most of its logs out of date. For example,
+ * with five nodes and the leader n1:
+ *
+ * 1. Disable n2 and n3, and let the other three nodes commit writes.
+ * 2. Disable n1 and n4, and bring back n2 and n3. Of the remaining nodes, only n5 has the writes.
+ * 3. Wait for a new leader to commit, which needs all three remaining nodes.
+ *
+ * This exposes a system that elects a lagging node, or fails to bring that node up to date.
+ */
 const bareMajority: HardCase = {
   name: 'bare-majority',
   nemeses: ['partition', 'pause', 'kill'],
@@ -41,9 +52,15 @@ const bareMajority: HardCase = {
 };
 
 /**
- * Two leaders in turn are cut off with uncommitted entries, and a third must repair both logs
- * (figure 7). If the second is cut off before its first entry gets out, the third may inherit the
- * first one's entries, which the second could still overwrite (figure 8).
+ * Gives two former leaders conflicting uncommitted entries (figure 7).
+ *
+ * 1. Cut off a minority that includes the leader, which keeps appending entries.
+ * 2. When the majority has elected a second leader, cut that node off too.
+ * 3. Reconnect the minority, and wait for a third leader to commit.
+ *
+ * This exposes mistakes in truncating conflicting entries. If the second leader is cut off before
+ * it replicates anything, the third may inherit the first leader's entries. Committing them by
+ * counting replicas is a bug, because the second leader could still overwrite them (figure 8).
  */
 const rivalLogs: HardCase = {
   name: 'rival-logs',
@@ -60,7 +77,9 @@ const rivalLogs: HardCase = {
       return noSuccessor;
     }
 
-    // A poll is too late for figure 8 anyway, so clients may as well see the second leader commit.
+    // Figure 8 needs a partition at the instant of the election. If elections are only detected by
+    // polling, that instant has passed. In that case, let the second leader commit some writes
+    // first, so that clients would notice if its entries were lost.
     if (!watch.seesSteps && !(await watch.forWrites(fewWrites, majority))) {
       return noWrites;
     }
@@ -89,8 +108,8 @@ const rivalLogs: HardCase = {
 };
 
 /**
- * Whether a leader that was cut off at `sinceNs` has uncommitted entries. Without indexes, the
- * evidence is a write that it has neither acknowledged nor refused.
+ * Whether a leader that was cut off at `sinceNs` has uncommitted entries. If its status reports no
+ * log indexes, a write that it has neither acknowledged nor refused counts as such an entry.
  */
 async function hasUncommitted({ watch }: CaseContext, node: string, sinceNs: number): Promise<boolean> {
   const { lastIndex, commitIndex } = (await watch.status(node)) ?? {};
@@ -99,17 +118,26 @@ async function hasUncommitted({ watch }: CaseContext, node: string, sinceNs: num
     : lastIndex > commitIndex;
 }
 
-/** A leader inherits entries that only a minority has, and must commit them (section 5.4.2). */
+/**
+ * Makes a leader inherit uncommitted entries from an earlier term (section 5.4.2).
+ *
+ * 1. Cut all links, so that the leader appends entries that it cannot replicate.
+ * 2. Wait for the leader to step down, and reconnect it. The followers stay cut off from each
+ *    other, so nobody can be elected without the old leader's vote, and thus without its entries.
+ * 3. Wait for the next leader to commit.
+ *
+ * This exposes a system that never commits such entries, or has told clients that they failed.
+ */
 const inheritedEntries: HardCase = {
   name: 'inherited-entries',
   nemeses: ['partition'],
   title: "a partition ends a leader's term while it has uncommitted entries",
   play: async (context) => {
     const { leader, followers, initial, watch } = context;
-    // Nobody has a majority, so the leader's entries get no rivals.
+    // No node can reach a majority, so no new leader appends conflicting entries.
     const cutNs = watch.nowNs();
     const [isolation] = await Promise.all([context.disable(leader), context.separate(...followers)]);
-    // Its term ends as it steps down, or else as it hears of the followers' campaigns.
+    // A leader that does not step down now should do so once it sees the followers' higher terms.
     await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
     if (!(await hasUncommitted(context, leader, cutNs))) {
       return missed(`${leader} had no uncommitted entries`);
@@ -123,7 +151,7 @@ const inheritedEntries: HardCase = {
     if (!watch.knowsLeader) {
       return { kind: 'raced', outcome: `${leader} was cut off; the next leader committed new writes` };
     }
-    // Another node can have won only with the old leader's vote, and so with its entries.
+    // The term is 0 if the system does not report terms.
     if (heir.term > 0 && heir.term === initial.term) {
       return missed(`the term of ${leader} did not end`);
     }
@@ -133,7 +161,16 @@ const inheritedEntries: HardCase = {
   },
 };
 
-/** A former leader needs a snapshot (section 7), and is hit again while it catches up. */
+/**
+ * Injects a fault while a node catches up from a snapshot (section 7).
+ *
+ * 1. Disable the leader until its successor has compacted the entries that the old leader lacks.
+ * 2. Bring the old leader back, and wait for the snapshot to reach it.
+ * 3. Kill the receiver, or cut off the sender, depending on the nemesis.
+ *
+ * The kill exposes a snapshot that is not stored atomically. The partition exposes a catch-up that
+ * the next leader cannot complete.
+ */
 const interruptedCatchUp: HardCase = {
   name: 'interrupted-catch-up',
   nemeses: ['partition', 'kill'],
@@ -151,7 +188,9 @@ const interruptedCatchUp: HardCase = {
       return noSnapshotIndex;
     }
 
-    // Logs keep some entries before their snapshot, so that has to be well beyond the old log.
+    // Many systems keep some entries from before their snapshot, and would send those instead. So
+    // wait for a snapshot well past the end of the old leader's log. The required margin is a third
+    // of the distance by which the successor's snapshot index has advanced since its election.
     const oldEnd = logEndOf(successor) ?? 0;
     const isCompacted = ({ snapshotIndex = 0 }: ReportedStatus): boolean =>
       snapshotIndex - oldEnd > (snapshotIndex - (successor.snapshotIndex ?? 0)) / 3;
@@ -166,7 +205,6 @@ const interruptedCatchUp: HardCase = {
       return missed('no snapshot was seen to arrive');
     }
     await watch.sleep(0.01 * random.fraction());
-    // A crash tests how the receiver stores the snapshot, and a cut how another leader goes on.
     const victim = nemesis === 'kill' ? leader : successor.node;
     await context.disable(victim);
     await watch.forWrites(1, watch.except(victim));

@@ -1,6 +1,9 @@
-// The hard cases in which a deposed leader is repaired, and the cluster then depends on it. They
-// combine partitions with the faults of other nemeses, and have one variant for each combination.
-// That takes minutes, so they are played only if `case=` names them, as their scenarios do.
+// The hard cases in which a deposed leader is *repaired*: its successor replaces its outdated log,
+// by sending entries or a snapshot. Each case then makes the cluster depend on the repaired node,
+// so that clients notice a faulty repair. `hard-case.ts` explains what a case's results mean.
+//
+// The cases combine partitions with other faults, and have one variant for each combination.
+// Playing them all takes minutes, so they run only if the nemesis option `case=` names them.
 
 import type { ReportedStatus } from '../../cluster/status.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
@@ -31,14 +34,15 @@ import {
 
 const shared = { nemeses: ['partition'], isRepair: true } as const;
 
-/** Cuts off the leader, and takes `step` before it can have noticed. */
+/** Cuts off the leader, and calls `step` before the leader can have noticed the partition. */
 function isolateAnd<Result>(context: CaseContext, step: () => Promise<Result>): Promise<[CaseFault, Result]> {
   const isolation = context.disable(context.leader);
-  // A real cut is in place long before its probes have ended.
+  // In containers, `disable` keeps probing the links long after they are cut, so do not wait for it
+  // for more than a tenth of an election timeout.
   return Promise.all([isolation, Promise.race([isolation, context.watch.sleep(0.1)]).then(step)]);
 }
 
-/** An operator's requests to the leader. Both are about its first follower. */
+/** Ask the leader to transfer its leadership to the first follower, or to remove that follower. */
 const requests = {
   transfer: (context: CaseContext) => {
     stopLoad(context);
@@ -46,7 +50,8 @@ const requests = {
   },
 
   removal: async (context: CaseContext) => {
-    // Some writes go first, because the successor's first entry may be a membership too.
+    // Let some writes precede the removal in the log. Otherwise it would have the same index as the
+    // successor's first entry, which may be a membership entry too.
     await context.watch.sleep(0.02);
     stopLoad(context);
     return context.inject('membership', { nodes: [context.followers[0]], via: context.leader });
@@ -56,9 +61,9 @@ const requests = {
 const requestPhrases = { transfer: 'transfers its leadership', removal: 'removes a member' };
 
 /**
- * Makes a transfer fail, because its target is cut off and lags. The next request then meets what
- * is left of this one. Resolves to the cut, which is still in place, or to null if the leader
- * refused to begin the transfer.
+ * Makes a leadership transfer fail by cutting off its target, so that the next request runs into
+ * any state that the failure has left behind. Resolves to the partition, which is still in place,
+ * or to null if the leader refused to begin the transfer.
  */
 async function failTransfer(context: CaseContext): Promise<CaseFault | null> {
   const { followers, watch, load } = context;
@@ -77,7 +82,18 @@ interface RequestVariant {
   readonly restarts?: boolean;
 }
 
-/** A leader is deposed during an operator's request, and must have forgotten it when it leads. */
+/**
+ * Deposes a leader while it handles a leadership transfer or the removal of a member.
+ *
+ * 1. With `followsFailure`, first make another transfer fail.
+ * 2. Cut off the leader, and send it the request, which it cannot complete.
+ * 3. Let a successor commit, and repair the old leader with entries, or `bySnapshot`.
+ * 4. With `restarts`, restart the old leader.
+ * 5. Make it the leader again, and wait for it to commit writes.
+ *
+ * This exposes state that outlives the request, such as a pending transfer that blocks all writes,
+ * or a membership whose entry has been overwritten.
+ */
 function pendingRequest(variant: RequestVariant): HardCase {
   const { kind, bySnapshot, followsFailure, restarts } = variant;
   const uses = { membership: kind === 'removal', transfer: kind === 'transfer' || followsFailure, kill: restarts };
@@ -114,7 +130,7 @@ function pendingRequest(variant: RequestVariant): HardCase {
       if (!followsFailure || result.kind !== 'reached') {
         return result;
       }
-      // Chance decides what was left of the failed request when the leader stepped down.
+      // Repeat this variant, because timing decides what state the failed transfer leaves behind.
       return request.isEffective
         ? { ...result, kind: 'raced' }
         : { kind: 'unreachable', outcome: `${leader} refused the ${kind}` };
@@ -140,7 +156,7 @@ async function repairAndElect(
   context.load.restrict(idleLoad);
   await isolation.heal();
 
-  // A restart would cure a repair that has failed.
+  // Restart the node only after a successful repair, because a restart could hide a failed one.
   const isRestarted = restarts && (await awaitRepair(context));
   if (isRestarted) {
     await restart(context, leader);
@@ -150,8 +166,16 @@ async function repairAndElect(
 }
 
 /**
- * A leader returns to an idle cluster whose snapshot ends before, inside or beyond its uncommitted
- * entries (figure 13). A sender that has restarted has no entries in memory, and knows no follower.
+ * Repairs a log with a *tail* of uncommitted entries (figure 13 of the Raft paper).
+ *
+ * 1. Cut off the leader, and let clients append the tail to its log.
+ * 2. Arrange for the successor's snapshot to end before, inside or beyond the tail's indexes.
+ * 3. With `restartsSender`, restart the successor, so that it loses its cached entries and its
+ *    knowledge of the followers' logs.
+ * 4. Reconnect the old leader while no client writes, and then make commits depend on it.
+ *
+ * This exposes a node that keeps conflicting entries after it installs a snapshot, and a leader
+ * that fails to repair a follower whose log diverges near the snapshot.
  */
 function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false): HardCase {
   return {
@@ -165,11 +189,13 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
         return { kind: 'unreachable', outcome: '`status` needs snapshotIndex and lastIndex to place a snapshot' };
       }
       await postponeSnapshots(context);
-      // The operations that come due meanwhile all start at once, before the leader steps down.
+      // Pause the load so that operations queue up. They then start in a burst, and form the tail
+      // before the isolated leader steps down.
       stopLoad(context);
       await watch.sleep(0.5);
       const [isolation] = await isolateAnd(context, () => {
-        // A write that a follower keeps for the successor would lengthen the wrong log.
+        // If followers forward writes, use only the leader's clients. A follower could hold a write
+        // until the successor is elected, and so lengthen the successor's log.
         load.restrict(watch.soleWriter() === null ? { nodes: [leader] } : null);
         return watch.sleep(0.2);
       });
@@ -185,7 +211,8 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
       }
 
       const idleLoad = await findIdleLoad(context, successor.node);
-      // Logs keep some entries before their snapshot, so the end of the tail is the best place.
+      // For `inside`, aim near the end of the tail. Many systems keep some entries from before
+      // their snapshot, and would send those entries instead of an earlier snapshot.
       const goal = place === 'inside' ? staleEnd - Math.ceil((staleEnd - sharedEnd) / 8) : staleEnd + farBeyond;
       const index =
         place === 'before' ? (successor.snapshotIndex ?? 0) : await snapshotAt(context, successor.node, goal);
@@ -211,25 +238,31 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
   };
 }
 
-/** Resolves to false if the deposed leader gets to `index` without a snapshot, or not at all. */
+/** Resolves to whether the deposed leader catches up to `index` by means of a snapshot. */
 async function awaitSnapshot({ watch, leader }: CaseContext, index: number): Promise<boolean> {
   const hasSnapshot = ({ snapshotIndex = 0 }: ReportedStatus): boolean => snapshotIndex >= index;
   await watch.forStatus([leader], (status) => hasSnapshot(status) || (status.commitIndex ?? 0) >= index);
   return (await watch.forStatus([leader], hasSnapshot, watch.electionMs / 4)) !== null;
 }
 
-/** A transfer is stretched to this length, so that a real fault is in place before its end. */
+/** A snapshot transfer is slowed down to take this long, so that a fault can hit its middle. */
 const stretchedMs = 3000;
-/** A smaller snapshot has too few packets to have a middle. */
+/** A smaller snapshot has too few packets to be interrupted halfway. */
 const minSnapshotBytes = 8000;
-/** Links count bytes only while they are limited. This limit, in kilobytes, slows nothing down. */
+/** Links count bytes only under a bandwidth limit. This limit, in kB/s, slows nothing down. */
 const wideBandwidth = 100_000;
 
 const interruptions = { kill: 'killed', pause: 'paused', network: 'disconnected' } as const;
 
 /**
- * The receiver of a snapshot is hit in the middle of the transfer, and the same leader must
- * complete it. No status shows a transfer, so a rehearsal measures its bytes on the link.
+ * Interrupts the transfer of a snapshot, which the same leader must then complete.
+ *
+ * 1. Rehearse a transfer, and count its bytes on the link, since no status shows its progress.
+ * 2. Begin a second transfer over a slow link. The sender of the rehearsal is now the receiver.
+ * 3. After half of the bytes, kill or pause the receiver, or reset its connections.
+ * 4. Heal that fault, and make commits depend on the receiver.
+ *
+ * This exposes a sender that never retries, and a receiver that mixes up parts of two attempts.
  */
 function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
   return {
@@ -260,7 +293,7 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
         };
       }
       if (size < minSnapshotBytes) {
-        // The state may have grown by the next attempt.
+        // Let clients write for a while, so that the next attempt may get a larger snapshot.
         first.load.restrict(null);
         await watch.sleep(2);
         return missed(
@@ -294,7 +327,7 @@ async function interruptTransfer(context: CaseContext, kind: keyof typeof interr
   await watch.sleep({ kill: 0, network: 0.2, pause: 1 }[kind]);
   const isLate = kind === 'network' && (await hasArrived());
   await fault.heal();
-  // The link stays slow for a while, so that a retry meets what is left of the first attempt.
+  // Keep the link slow for a while, so that a retry can overlap with the interrupted attempt.
   await watch.until(hasArrived, stretchedMs);
   await transfer.limit.heal();
 
@@ -316,8 +349,9 @@ interface Transfer {
 }
 
 /**
- * Deposes the leader, and lets it return behind a snapshot, with so many kilobytes a second. A
- * follower would not do, because entries wait for it in its old connection.
+ * Starts a snapshot transfer. Cuts off the leader until its successor has taken a snapshot, and
+ * reconnects it with a bandwidth of `kilobytes` per second. Cutting off a follower would not work,
+ * because it could catch up from the entries that are buffered in its old connection.
  */
 async function beginTransfer(context: CaseContext, kilobytes: number): Promise<Transfer | CaseResult> {
   const { leader, followers, initial, watch } = context;

@@ -1,13 +1,18 @@
-// The steps that the cases of repair-cases.ts share. All of them concern `context.leader`, which is
-// deposed and then repaired. The load is stopped between the steps, because further writes would
-// move the snapshot, and a later snapshot cures most mistakes of an earlier repair.
+// The steps that the cases of repair-cases.ts share. `context.leader` is the node that led when the
+// case began. It is deposed, and then *repaired*: its successor brings its log up to date.
+//
+// The load is stopped between the steps. Further writes would trigger another snapshot, and
+// installing that snapshot would hide most mistakes of the repair.
 
 import type { ReportedStatus } from '../../cluster/status.ts';
 import type { LoadLimit } from '../nemesis.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import { type CaseContext, type CaseResult, missed, reached } from './hard-case.ts';
 
-/** A snapshot this far beyond a log's end should leave none of the entries that the log needs. */
+/**
+ * Once the leader's snapshot is this many entries past the end of a follower's log, the leader
+ * should have discarded the entries that the follower needs next.
+ */
 export const farBeyond = 120;
 
 export function stopLoad({ load }: CaseContext): void {
@@ -33,7 +38,10 @@ export async function findIdleLoad(context: CaseContext, leader: string): Promis
   return hasRead && end !== undefined && logEndOf(await watch.status(leader)) === end ? reads : { nodes: [] };
 }
 
-/** After a fresh snapshot, the system's own threshold is least likely to place the next one. */
+/**
+ * Runs the system's actions on all nodes, to make them take a snapshot now. An automatic snapshot
+ * is then unlikely to disturb the case.
+ */
 export function postponeSnapshots(context: CaseContext): Promise<void> {
   return context.runActions(context.watch.nodes, context.leader);
 }
@@ -57,12 +65,13 @@ export async function writeOnce({ watch, load }: CaseContext, node: string): Pro
 }
 
 /**
- * Makes the followers of the deposed leader take a snapshot at about `index`, through the system's
- * actions or else its own threshold. Resolves to the index of the snapshot that `successor` has.
+ * Makes the followers of the deposed leader take a snapshot at about `index`. If no action of the
+ * system takes snapshots, this relies on automatic ones. Resolves to the snapshot index of
+ * `successor`.
  */
 export async function snapshotAt(context: CaseContext, successor: string, index: number): Promise<number> {
   await writeUpTo(context, successor, index - 1);
-  // Some logs are only compacted up to the snapshot before the latest.
+  // Take two snapshots, because some systems compact their log only up to the previous snapshot.
   await context.runActions(context.followers, successor);
   await writeOnce(context, successor);
   await context.runActions(context.followers, successor);
@@ -100,9 +109,13 @@ export function awaitRepair({ watch, leader }: CaseContext): Promise<boolean> {
 }
 
 /**
- * Waits for the repair, and then cuts off so many others that nothing commits without the repaired
- * node. To make it the leader, the rest of that majority then changes places with those others,
- * which lack its latest entries. `situation` begins the outcome.
+ * Waits for the repair, and then makes the cluster depend on the repaired node in the given role.
+ * For example, if n1 was repaired and n2 leads:
+ *
+ * 1. Cut off n3, so that n2 cannot commit without n1. For the role `follower`, that is all.
+ * 2. Cut off n2, and reconnect n3. Only n1 can be elected, because n3 lacks the latest entries.
+ *
+ * `situation` is the text with which the result's `outcome` begins.
  */
 export async function relyOnRepair(
   context: CaseContext,

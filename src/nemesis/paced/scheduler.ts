@@ -1,10 +1,12 @@
-// Runs the nemeses that have no schedule, at the cluster's own pace. A round begins when the nodes
-// have caught up. It is a hard case, or a plain fault that lasts until the cluster has reacted.
+// Runs the nemeses that have no schedule, at the cluster's own pace. A *round* begins when the
+// nodes have caught up. It is either a hard case, or a *plain fault* that lasts until the cluster
+// has reacted. Now and then, a plain fault is held for several seconds, as a *long fault*.
 //
-// Rounds never overlap, and each heals its faults, also if the run is stopped. Every nemesis gets
+// Rounds never overlap, and each heals its faults, even if the run is stopped. Every nemesis gets
 // at least one round, even after the time limit, unless it plays only hard cases. If the user has
-// set no time limit, the run is *extended* until its agenda is finished. But a cluster that stays
-// stuck after a round gets no further one, which might cure it before the checks have seen it.
+// set no time limit, the run is *extended* until the rounds that `agenda.ts` requires are done. If
+// the cluster stays stuck after a round, no more faults follow, because a fault might get it going
+// again before the checkers have evidence.
 
 import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
@@ -23,13 +25,13 @@ import { Agenda, type PacedNemesis } from './agenda.ts';
 import { ClusterWatch, fewWrites } from './cluster-watch.ts';
 import { type CaseContext, type CaseFault, type CaseNemesis, faultVerbs, type HardCase, missed } from './hard-case.ts';
 
-/** The time that a plain fault, a hard case, and any round with its recovery need, in elections. */
+/** How many election timeouts a plain fault, a hard case, and a round with its recovery need. */
 const neededElections = { fault: 1.5, hardCase: 3, round: 4 };
 /** The time between long faults, in multiples of their length. */
 const longFaultGap = 4;
 /** A fault that comes too late for the time limit still gets this long to show an effect. */
 const overtimeFaultMs = 1000;
-/** A cluster that misses so many recoveries in a row is left to the checks. */
+/** The run is no longer extended once the cluster has failed to recover this often in a row. */
 const maxFailedRecoveries = 2;
 
 const endedFirst = missed(outOfTime);
@@ -40,7 +42,7 @@ export interface PaceSettings {
   /** The run may go on for this much longer, to finish its hard cases. */
   readonly maxExtensionMs: number;
   readonly mayKillAll: boolean;
-  /** The failover test has measured this, if the system states no election timeout. */
+  /** The result of `failover-test.ts`, which measures a failover if no timeout is stated. */
   readonly measuredFailoverMs: number | undefined;
   /** Undefined if the system does not state it. Its failovers are then measured. */
   readonly maxElectionTimeoutMs: number | undefined;
@@ -74,11 +76,12 @@ export class PacedScheduler implements RunningNemesis {
       this.#watch.recordFailover(settings.measuredFailoverMs);
     }
 
-    // A short run ends with its long fault, unless that would take more than a third of it.
+    // In a short run, bring the first long fault forward so that it ends with the run, unless it
+    // would then take up more than a third of the run.
     const { longFaultMs } = this.#watch;
     const lastChanceMs = Math.max(2 * longFaultMs, this.#wait.remainingMs() - longFaultMs);
     this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * longFaultMs, lastChanceMs);
-    // The failover test of a paced nemesis was a long fault.
+    // A nemesis that has already had a round ran the failover test, which counts as a long fault.
     if (nemeses.some(({ roundCount }) => roundCount > 0)) {
       this.#planNextLongFault();
     }
@@ -118,7 +121,7 @@ export class PacedScheduler implements RunningNemesis {
     return !this.#wait.isStopped && this.#wait.remainingMs() > elections * this.#watch.electionMs;
   }
 
-  /** Whether that would still leave a round for each nemesis that has had none. */
+  /** Whether this many election timeouts still leave time for every nemesis's first round. */
   #hasSpareTimeFor(elections: number): boolean {
     return this.#hasTimeFor(elections + this.#agenda.waiting.length * neededElections.round);
   }
@@ -175,7 +178,7 @@ export class PacedScheduler implements RunningNemesis {
   }
 
   async #playFault(paced: PacedNemesis): Promise<void> {
-    // An action may come without a fault, and is over once it has been injected.
+    // An action is over once `inject` returns, so wait only if it came with a fault on a node.
     if (paced.nemesis.name === 'action') {
       const { fault } = await this.#injectPlain(paced, false);
       await this.#watch.sleep(fault.hit.length > 0 ? 1 : 0);
@@ -187,7 +190,7 @@ export class PacedScheduler implements RunningNemesis {
     const reaction = this.#awaitReaction(paced, fault, leader);
     await (isLong ? this.#holdLong(reaction) : reaction);
 
-    // Once each nemesis has had a turn alone, half of the faults are joined by one of another.
+    // Once each nemesis has had a turn alone, try half of the time to overlap a second nemesis.
     if (this.#agenda.waiting.length === 0 && this.#random.fraction() < 0.5) {
       const other = this.#agenda.nextNemesis();
       const canJoin = other.nemesis.impact !== 'planned-change' && !other.schedule.playsOnlyCases;
@@ -218,7 +221,8 @@ export class PacedScheduler implements RunningNemesis {
   ): Promise<void> {
     const watch = this.#watch;
     const sinceMs = this.#nowMs();
-    // A leader may survive the other faults, such as a slow disk, and they need longer to show.
+    // Only partitions, pauses and kills are sure to depose a leader. It may survive other faults,
+    // such as a slow disk, which also need longer to show an effect.
     const disables = nemesis.name in faultVerbs;
     const forcesFailover = disables && leavesQuorum && hit.some((node) => node === leader);
     if (forcesFailover && this.#hasTimeFor(1)) {
@@ -233,7 +237,7 @@ export class PacedScheduler implements RunningNemesis {
     }
   }
 
-  /** Some outages begin only when a connection, a lease or a request times out. */
+  /** Holds a long fault. Some outages begin only when a connection, lease or request times out. */
   async #holdLong(reaction: Promise<void>): Promise<void> {
     const watch = this.#watch;
     const endMs = this.#nowMs() + watch.longFaultMs;
@@ -244,7 +248,8 @@ export class PacedScheduler implements RunningNemesis {
 
   #planNextLongFault(): void {
     const watch = this.#watch;
-    // If no election shows that the cluster has noticed a fault, about every other one is long.
+    // Without elections, nothing shows that the cluster has noticed a short fault. So make about
+    // every other fault a long one.
     this.#longFaultDueMs = this.#nowMs() + (watch.hasElections ? longFaultGap : 0.5) * watch.longFaultMs;
   }
 
@@ -253,7 +258,7 @@ export class PacedScheduler implements RunningNemesis {
     const round = this.#agenda.beginRound(paced);
     const faults: string[] = [];
     const context = this.#createContext(paced, initial, (injector, target) => {
-      // A later fault must not wait for a query of the leader, which may take a timeout.
+      // Record the leader only if it is known without a request, which could delay the fault.
       const isKnown = faults.length === 0 && this.#watch.knowsLeader;
       const leader = isKnown ? initial.node : cluster.inspector?.leader?.();
       const name = `${paced.name}-${round}.${faults.length + 1}`;
@@ -264,7 +269,7 @@ export class PacedScheduler implements RunningNemesis {
     const { name, title } = hardCase;
     beginEvent(record, 'hard-case', { name });
     const played = await hardCase.play(context);
-    // The check for a stuck cluster may outlast the time limit, and its finding still holds.
+    // Discard the result of a case that ran out of time, unless it found the cluster stuck.
     const result = this.#hasTimeFor(0) || this.#isStuck ? played : endedFirst;
     context.load.restrict(null);
     await this.#healAll();
@@ -272,7 +277,8 @@ export class PacedScheduler implements RunningNemesis {
     const reached = result.kind !== 'missed' && result.kind !== 'unreachable';
     endEvent(record, 'hard-case', { name, title, reached, outcome: result.outcome, faults });
     this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
-    // The case's own waits are short, and make no allowance for a busy host.
+    // A case may stall just because the host is busy. If the cluster recovers with more time,
+    // report that the case was not completed.
     if (result.kind === 'stalled' && !(await this.#staysStuck())) {
       recordEvent(record, 'not-tried', [`the hard case "${title}" stalled before its end: ${result.outcome}`]);
     }
