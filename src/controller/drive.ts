@@ -3,8 +3,9 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { hasSimulatedClients } from '../system/simulated-clients.ts';
 
 /**
- * Waits for a run to end, with hang detection. A simulation without user code does not start a
- * watchdog, which could kill the caller's process, but uses that of a subprocess.
+ * Waits for a run to end, under a watchdog that kills the process if it hangs. A simulation without
+ * user code is watched only if a watchdog is already running, as in a subprocess, because a new one
+ * could kill the caller's own process.
  */
 export function driveRun(cluster: Cluster, run: Promise<void>): Promise<void> {
   const isWatched = hasWatchdog() || cluster.backend === 'docker' || hasSimulatedClients(cluster.system);

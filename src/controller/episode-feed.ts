@@ -6,7 +6,10 @@ import { traitsOf } from '../history/operation-traits.ts';
 /** A fault or a hard case, and what the cluster did. Times are in nanoseconds. */
 export type EndedEpisode = Pick<Episode, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs'>;
 
-/** Hands out each episode of a growing history once and in order, when nothing can change it. */
+/**
+ * Finds the *episodes* (faults and hard cases) in a growing history, for progress output. Each
+ * episode is returned once, in order, after it has ended.
+ */
 export class EpisodeFeed {
   /** All episodes before this index have been handed out, so a long run reads only its tail. */
   #fromIndex = 0;

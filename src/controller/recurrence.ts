@@ -1,5 +1,6 @@
-// Decides what a run shows about an earlier failure. A run without its signature proves little,
-// because another failure may have ended the run first, or the run may have no verdict.
+// Decides whether a run has reproduced an earlier failure, which is identified by its *signature*
+// (see signature.ts). The absence of that signature proves little, because another failure may have
+// ended the run first, or the run may have no verdict.
 
 import type { Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
@@ -21,7 +22,7 @@ interface Progress {
 /** A replay looks for this failure. */
 export interface TargetFailure {
   readonly signature: string;
-  /** This is null unless the failure is a crash. Others may show long after they happen. */
+  /** How far the run got before it crashed. Null for other failures, whose time is uncertain. */
   readonly crashedAt: Progress | null;
 }
 
@@ -40,8 +41,9 @@ export function targetFailureOf({ options, results, operations }: AnalyzedRun, i
 }
 
 /**
- * A failure has not recurred if the run is valid. Nor has a crash, if the run got past its point
- * before anything else went wrong, and has no crash with the same message: code may have moved.
+ * Classifies a run. The result is `not-recurred` if the run is valid, or if the target is a crash
+ * and the run got past that point before anything else went wrong. A crash with the same message in
+ * another function is `other-failure`, because the faulty code may just have moved.
  */
 export function recurrenceIn({ options, results, operations }: AnalyzedRun, target: TargetFailure): Recurrence {
   if (results.valid !== false) {

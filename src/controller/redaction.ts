@@ -15,7 +15,7 @@ export function mayHaveSecrets(spec: RunSpec): boolean {
   return Object.values(modulesOf(spec)).some((module) => module !== null);
 }
 
-/** Executes a run with the secrets of its options and environment noted. */
+/** Calls `run` after registering the secrets in its options and environment for redaction. */
 export function withRunSecrets<Result>(
   spec: RunSpec,
   definitions: Definitions,

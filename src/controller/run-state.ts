@@ -39,6 +39,7 @@ export class Run {
   readonly cluster: Cluster;
   readonly interrupt: Interrupt;
   readonly random: SeekableRandom;
+  /** Which final phases the run has. Only a shrunk run omits any. */
   readonly ending: ScriptEnding;
 
   readonly workloadDefinition: Workload;
@@ -57,13 +58,17 @@ export class Run {
   readonly members: MemberMonitor;
   readonly activeFaults = new ActiveFaults();
   readonly writes: ReturnType<typeof createWriteMonitor>;
-  /** Undefined for systems that state no failover time. */
+  /** Tracks whether clients are served during a fault. Undefined if there is no `failoverMs`. */
   readonly service: ReturnType<typeof createServiceMonitor> | undefined;
-  /** For each key that failed in the closing phase, how many more operations it must serve. */
+  /**
+   * The keys on which an operation failed in the closing phase. Each maps to the number of
+   * operations that must still be served on it before the workload may stop using it.
+   */
   readonly failingKeys = new Map<string, number>();
   readonly #damage = new DamageMonitor();
   /**
-   * The history so far, without times. It is kept only if checkers must measure convergence.
+   * The history so far, without times. It is kept only if replicas may lag and the workload has no
+   * `lag` function, so that the checkers have to count the values that are still missing.
    */
   readonly history: Operation[] = [];
 
@@ -113,7 +118,7 @@ export class Run {
     this.clients = this.#createClients(bursts);
   }
 
-  /** How the clocks relate to the history's times. Available after `beginHistory`. */
+  /** Converts cluster and trace timestamps to history times. Available after `beginHistory`. */
   get offsets(): ClockOffsets {
     return present(this.#offsets, 'the history has not begun');
   }
@@ -127,7 +132,7 @@ export class Run {
     return this.#earlyOperations !== null && this.#earlyOperations.length > 0;
   }
 
-  /** These crashes and rule violations are the only history of a cluster that does not start. */
+  /** The crashes and rule violations during startup, in the form of a history. */
   get earlyEvents(): readonly Operation[] {
     return (this.#earlyOperations ?? []).map((operation, index) => ({ ...operation, index, time: 0 }));
   }
@@ -225,7 +230,7 @@ export class Run {
     const { clock, plan, system } = cluster;
     const clientFactory = present(clientOpener(workloadDefinition, system), 'the system lacks this workload');
 
-    // Allow real nodes twice the operation timeout to respond, because the machine may be busy.
+    // Real nodes (`machine` is null in a simulation) get twice the timeout, in case of a busy host.
     const requestTimeoutMs = cluster.machine === null ? timeoutMs : 2 * timeoutMs;
     const requests: LoggedRequest[] = [];
     const testedNode = new TestedNode(node, cluster, requestTimeoutMs, requests);

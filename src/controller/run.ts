@@ -41,12 +41,14 @@ export async function executeRun(context: RunContext): Promise<void> {
       const state = await readFinalState(run, recoveredNodes);
       const isServed = await closeAndReadAgain(run, recoveredNodes, state);
       const isComplete = isServed && (await actAndReadAgain(run, recoveredNodes));
-      // An incomplete run has failed already, and a restart would end what hangs.
+      // Look for hanging requests before the restart, which would end them. If an earlier phase has
+      // failed, this and the following phases are skipped.
       const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
       const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));
       const wasShutDown = isComplete && (await shutDownGracefully(run));
       const hasRestarted = isComplete && hasEnded && (await restartAndReadAgain(run, { wasShutDown }));
-      // A clean exit may have flushed what a kill would lose, so the kill needs new writes.
+      // The graceful shutdown may have flushed data that a kill would lose. So write again, and
+      // restart once more, this time without a shutdown.
       if (wasShutDown && hasRestarted && (await closeAndReadAgain(run, recoveredNodes, 'complete'))) {
         await restartAndReadAgain(run);
       }

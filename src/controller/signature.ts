@@ -2,7 +2,7 @@
 // A run has one for each of these, and nothing merges them afterwards:
 //
 //   invariant: one-vote                  the first safety rule of Raft that was violated
-//   loss after a power cut in set        each finding of the clients that did not follow it
+//   loss after a power cut in set        each wrong result that precedes any such violation
 //   crash: Error: no row # at db.load    each distinct crash, and each unexplained error
 //   hang: POST /orders                   the first request that never ended
 //   invariant: stalled, or liveness      a lack of progress that no violation or crash explains
@@ -34,7 +34,10 @@ export interface Signature {
   readonly sentence: string;
   /** The line of code that failed, such as `src/db.ts:12`, if it is known. */
   readonly source: string | null;
-  /** The violations of safety that it probably caused. They count only if it is accepted. */
+  /**
+   * Safety violations that this failure probably caused. They are reported only if the user has
+   * accepted this failure as known.
+   */
   readonly subsumed?: readonly Signature[];
 }
 
@@ -76,7 +79,10 @@ interface InvalidRun {
   readonly workload: string;
 }
 
-/** A workload that borrows the client of another sends the same requests, and finds its bugs. */
+/**
+ * Returns the workload name for signatures. Workloads that share a client find the same bugs, so
+ * they use that client's name.
+ */
 function clientOf({ workload: { name, module } }: SignedSpec): string {
   return workloads.find((builtIn) => module === null && builtIn.name === name)?.client ?? name;
 }
@@ -87,14 +93,14 @@ const categories = new Map<string, Category>([
   ['node-crash', 'crash'],
   ['unexplained-error', 'error'],
   ['hang', 'hang'],
-  // These rules are about a node's state, but violating them costs only time.
+  // These two Raft rules count as liveness failures, because violating them only causes delays.
   ['spurious-rejection', 'stall'],
   ['election-timer', 'stall'],
   ['dropped-request', 'shutdown'],
   ['shutdown-timeout', 'shutdown'],
 ]);
 
-/** An unknown kind, such as that of a user's invariant, is a wrong result. */
+/** Classifies an anomaly. An unknown kind, such as a user's invariant, counts as a wrong result. */
 function categoryOf({ kind }: Anomaly, { checkers }: Results): Category {
   if (checkers['logs']?.anomalies.some((logged) => logged.kind === kind)) {
     return 'log';
@@ -162,7 +168,8 @@ function safetyFailures(run: InvalidRun): Failure[] {
     return own;
   }
 
-  // A client's stale read is easier to follow than the violation of `fresh-read` behind it.
+  // The example may be a consequence of the violation, because a client's stale read, say, is
+  // easier to follow than the violated rule behind it.
   const consequences = anomaliesIn(run, 'result').filter((each) => !precedesViolation(each));
   const anomaly = anomalies.find((each) => each === violation || consequences.includes(each))!;
   const later = [...consequences, ...anomaliesIn(run, 'rule')];
@@ -178,7 +185,7 @@ function subsume(failures: readonly Failure[], consequences: readonly Anomaly[],
     if (isProtocolRule(kind)) {
       return ruleFailure(alike[0]!, 'safety').signature;
     }
-    // As in a finding, one kind speaks for its family.
+    // Related kinds of anomaly form a family, which gets only one signature.
     const family = families[index]!;
     const isCovered =
       families.indexOf(family) < index ||
@@ -196,7 +203,7 @@ export function distinctSignatures(signatures: readonly Signature[]): Signature[
   return signatures.filter(({ id }, index) => signatures.findIndex((other) => other.id === id) === index);
 }
 
-/** All of `anomalies` have the same kind. */
+/** Turns wrong results that clients saw into failures. All `anomalies` must have the same kind. */
 function resultFailures(title: string, anomalies: readonly Anomaly[], run: InvalidRun): Failure[] {
   return anomalies.map((anomaly) => {
     const { kind } = anomaly;
@@ -212,9 +219,9 @@ function resultFailures(title: string, anomalies: readonly Anomaly[], run: Inval
 }
 
 /**
- * Whether a missing sync can explain the losses. A nearby fault says little, so a power cut
- * must have discarded data between each write and the read that missed it. The final power cut
- * always counts, because the reads just before it found nothing wrong.
+ * Whether a missing fsync can explain the losses. That requires a power cut that discarded data
+ * between each write and the read that missed it. The final power cut is assumed to have discarded
+ * data, because the reads just before it found nothing wrong.
  */
 function needsPowerCut(losses: readonly Anomaly[], run: InvalidRun): boolean {
   const { results, history } = run;
@@ -234,7 +241,8 @@ function crashFailures(run: InvalidRun): Failure[] {
   const crashes = anomaliesIn(run, 'crash');
   const isCrashReport = ({ kind, nodes }: Anomaly): boolean =>
     familyOf(kind) === 'crash' && crashes.some((crash) => crash.nodes?.[0] === nodes?.[0]);
-  // An error with a source is a response of the user's code, which a dead node does not send.
+  // An error after a crash is attributed to the crash, unless it has a source location, which shows
+  // that running code produced it.
   const isOwnError = (error: Anomaly): boolean => detailOf(error, 'source') !== null || !follows(error, crashes, run);
 
   const logged = anomaliesIn(run, 'log')
@@ -262,7 +270,7 @@ function crashFailures(run: InvalidRun): Failure[] {
 }
 
 function crashFailure(crash: Anomaly): Failure {
-  // Only the simulator prints these prefixes.
+  // Strip the prefixes that only the simulator prints, so that both backends give the same id.
   const line = lastOutputLine(detailOf(crash, 'output') ?? '')?.replace(/^(uncaught|unhandled rejection:) /i, '');
   // The last line of a process that the kernel killed has nothing to do with its end.
   const message = detailOf(crash, 'killedBy') ?? line ?? 'no output';
@@ -329,8 +337,8 @@ function follows(anomaly: Anomaly, causes: readonly Anomaly[], run: InvalidRun):
 }
 
 /**
- * A user's checker may fail without an anomaly. So does `recovery`, but only if it repeats the
- * verdict of another checker.
+ * Returns failures for checkers that failed without reporting an anomaly, as a user's checker may.
+ * `recovery` is normally skipped, because it then only repeats the verdict of another checker.
  */
 function bareVerdicts({ results, workload }: InvalidRun, found: readonly Failure[]): Failure[] {
   return Object.entries(results.checkers)

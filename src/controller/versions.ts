@@ -31,7 +31,7 @@ function buildDigest(): string {
 
 function hashSourceFiles(): string {
   const root = fileURLToPath(new URL('..', import.meta.url));
-  // The package lacks the examples and some types, but is the same build as its clone.
+  // Skip what the npm package omits, so that the package and a Git checkout have the same hash.
   const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !/^(examples|types)/.test(name);
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(isProgram);
   const hash = createHash('sha256');

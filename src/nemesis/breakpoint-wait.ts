@@ -3,7 +3,7 @@ import { sleep, withTimeout } from '../base/ports/clock.ts';
 import type { Breakpoint } from '../cluster/breakpoints.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 
-/** A breakpoint, with the way to get a node there and the fault that awaits it. */
+/** A breakpoint, with callbacks that make a node reach it and that react when it does. */
 export interface BreakpointWait extends Breakpoint {
   /** Starts the work that leads to the breakpoint, once that is set. A rejection is ignored. */
   readonly trigger?: (() => Promise<unknown>) | undefined;
@@ -16,8 +16,8 @@ export interface BreakpointWait extends Breakpoint {
 
 const pollIntervalMs = 10;
 /**
- * A thread in a held system call can be killed, but not stopped. So a pause completes only after
- * the release, and so does a kill that is queued behind the pause of another fault.
+ * The longest wait for `onReached` before the thread is released. A thread that is held in a system
+ * call cannot be paused, so a callback that waits for a pause would otherwise never finish.
  */
 const maxHoldMs = 2000;
 
@@ -32,7 +32,7 @@ export async function waitForBreakpoint(
   const react = async () => onReached?.();
   const watch = await present(breakpoints, 'the cluster has breakpoints').set(node, breakpoint, () => {
     reaction = react();
-    // Its rejection is passed on below, but only after the next poll.
+    // Avoid an unhandled rejection. The error is thrown when `reaction` is awaited below.
     reaction.catch(() => undefined);
   });
 

@@ -156,7 +156,7 @@ function createFault<Observation>(
   options: InjectionContext['options'],
   cluster: Cluster,
 ): Fault {
-  /** The effects of the user's calls of `fault.cluster`. Healing undoes it. */
+  /** The effects of the user's calls of `fault.cluster`, which healing undoes. */
   const effects: FaultEffect[] = [];
   let injectedCount = 0;
   const createContext = (faultName: string): InjectionContext => ({

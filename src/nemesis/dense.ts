@@ -1,13 +1,13 @@
-// Runs all nemeses with `every=dense` in a simulation: many short faults that overlap, and start
-// when a node is in the middle of something. Bugs hide in transitions, and a long fault causes no
-// more of them than a short one.
+// Runs all nemeses with `every=dense` in a simulation: many short faults that overlap. They start
+// on a random timer, or just after a node takes a *step* such as a candidacy or a snapshot. Bugs
+// hide in state transitions, and a long fault causes no more transitions than a short one.
 //
-// Each run draws its own pace, and the kinds of step that trigger faults. A mix that is the same in
-// every run would always interrupt the cluster before it gets to some states. Times are drawn in
-// units of the minimum election timeout.
+// Each run draws its own fault frequency, and the kinds of step that trigger faults. A fixed mix
+// would always interrupt the cluster before it gets to some states. Durations whose names have no
+// unit are multiples of the minimum election timeout.
 //
-// *Planned changes*, such as transfers, have a timer of their own, and run beside the other faults.
-// So do degraded links: they stop no node, and late messages matter most while leaders change.
+// Three groups of nemeses run side by side, each with its own timer: those that stop or cut off
+// nodes, those that make planned changes such as transfers, and those that degrade links.
 
 import { type CancellableSleep, cancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
@@ -18,35 +18,35 @@ import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
 import type { StepFeed } from './steps.ts';
 import { leavesQuorum } from './targets.ts';
 
-/** From a blip that no timeout notices to an outage that outlasts an election. */
+/** Faults range from too short for any timeout to longer than an election. */
 const faultDurations = [0.1, 0.7, 2.5, 2.5, 5];
 const changeDurations = [0.1, 0.7, 2.5];
-/** The longest gap leaves time for a retransmission, before the next election starts all over. */
+/** The mean gaps between faults. The longest leaves time for a retransmission to succeed. */
 const meanFaultGaps = [0.7, 1.5, 3, 6];
 const meanLinkGap = 1;
 const meanChangeGaps = [0.5, 1.5];
 /** The longest delay between a step and its fault: the time of a few messages and syncs. */
 const maxStepDelay = 0.15;
-/** Steps that are closer together than this on average trigger fewer faults each. */
+/** If a kind of step recurs more often than this, its chance to trigger a fault is reduced. */
 const minMeanStepGap = 3;
-/** The timers end this early. If they prolonged the run, it would differ from its replay. */
+/** Faults end this long before the time limit. A run that overran would differ from its replay. */
 const endMarginMs = 2;
 
 /** The chances that a step triggers a fault. A run draws one for each kind of step. */
 const triggerChances = [0, 0, 0.2, 0.6, 0.6];
-/** Only an earlier fault leads to these steps, so a run has few of them, and must not waste one. */
+/** These steps repair a log after an earlier fault. They are rare, so they get higher chances. */
 const repairSteps: readonly DenseStepKind[] = ['truncation', 'catch-up', 'install'];
 const repairTriggerChances = [0, 0.3, 0.6, 1];
-/** The chance that a fault aims at the acting node, and otherwise that it aims at the leader. */
+/** The chance of targeting the node that took the step, and failing that, the leader. */
 const aimChance = 0.6;
 /** The chance that a fault goes ahead although no majority would be left. */
 const outageChance = 0.2;
 
 /** This election timeout is assumed if none is stated, and the run's faults cannot force one. */
 const assumedTimeoutMs = 300;
-/** A failover can be much quicker than a timeout, if nodes notice a closed connection. */
+/** A lower bound on the measured timeout, since a closed connection can speed up a failover. */
 const minMeasuredTimeoutMs = 50;
-/** However slow the measured failover was, the remaining time has room for several faults. */
+/** The measured timeout is capped so that it fits into the remaining time this many times. */
 const minUnitsPerRun = 10;
 
 type DenseNemesis = ScheduledNemesis<'dense'>;
@@ -58,7 +58,7 @@ interface DenseSettings {
   readonly measuredFailoverMs: number | undefined;
 }
 
-/** A nemesis with what it has done so far. */
+/** A nemesis with its active faults. */
 interface Source extends DenseNemesis {
   readonly activeFaults: Set<Fault>;
 }
@@ -146,7 +146,7 @@ export class DenseScheduler implements RunningNemesis {
     attempt.catch(() => this.stop());
   }
 
-  /** Injects and heals a fault, if there is room for one. `step` has triggered it. */
+  /** Injects and heals a fault, if one may start now. `step` is null if a timer triggered it. */
   async #attempt(sources: readonly Source[], step: TriggerStep | null): Promise<void> {
     const random = this.#random;
     // Short delays are favored. None is zero, or a replay could put the fault before its step.
@@ -165,7 +165,7 @@ export class DenseScheduler implements RunningNemesis {
     const source = random.pick(unused.length > 0 ? unused : ready);
     const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(step), source.roundCount + 1);
 
-    // Another attempt may have got ahead while this one was choosing.
+    // Check again, because another fault may have started during the `await`.
     if (this.#isReady(source) && (sources !== this.#faultSources || this.#admits(source, chosen.fault, step))) {
       await this.#runFault(source, chosen);
     }
@@ -183,14 +183,15 @@ export class DenseScheduler implements RunningNemesis {
   /** Decides whether a fault may join those that are active. */
   #admits(source: Source, fault: Fault, step: TriggerStep | null): boolean {
     const allHit = this.#faultSources.flatMap(nodesHitBy);
-    // A node that is hit already may be down, so another fault would be wasted. The actor is up.
+    // Do not waste a fault on a node that another fault has hit. The exception is the node that
+    // just took the step, which is evidently running.
     const taken = [...nodesHitBy(source), ...allHit.filter((node) => node !== step?.node)];
     if (fault.hit.some((node) => taken.includes(node))) {
       return false;
     }
 
     const keepsMajority = fault.leavesQuorum && leavesQuorum(this.#ports.cluster, [...allHit, ...fault.hit]);
-    // Some nemeses never leave a majority, such as those with `target=all`.
+    // Admit a nemesis's first fault if no node is hit, since `target=all` never leaves a majority.
     const isOverdue = source.roundCount === 0 && allHit.length === 0;
     const interruptsRepair = step !== null && repairSteps.includes(step.kind);
     return keepsMajority || isOverdue || interruptsRepair || this.#random.fraction() < outageChance;
@@ -236,7 +237,7 @@ export class DenseScheduler implements RunningNemesis {
   }
 }
 
-/** A failover takes about as long as the shortest of the nodes' election timeouts. */
+/** Returns the minimum election timeout, as stated or as estimated from a measured failover. */
 function unitMsOf({ minElectionTimeoutMs, measuredFailoverMs }: DenseSettings, remainingMs: number): number {
   return measuredFailoverMs === undefined
     ? (minElectionTimeoutMs ?? assumedTimeoutMs)

@@ -58,8 +58,8 @@ function runChecker(history: Iterable<Operation>, request: CheckerOptions): Resu
 }
 
 /**
- * A value such as `{"k":"x","v":1}` may be a document, or may hide the key. Only the user knows,
- * and in the second case the calls on all keys were checked as if they had one.
+ * Adds a warning to an invalid result if the keys may be nested in the values, as in
+ * `{"k":"x","v":1}`. Operations on different keys would then have been checked as one register.
  */
 function withNestedKeyWarning(results: Results, history: readonly Operation[]): Results {
   const calls = history.filter(({ process }) => process !== 'nemesis');
@@ -98,8 +98,8 @@ function withOriginHint(
 const unwrittenValueKinds: readonly string[] = ['thin-air-read', 'garbage-read', 'unexpected', 'out-of-bounds'];
 
 /**
- * Reads a history up to the first operation that shows its checker, or else to its end. `head` is
- * what was read, and `whole` yields the history from its start, once.
+ * Reads a history until an operation determines which checker applies, or else to its end. `shown`
+ * is that checker, `head` is what was read, and `whole` yields the entire history, once.
  */
 function lookAhead(history: Iterable<Operation>) {
   const source = history[Symbol.iterator]();

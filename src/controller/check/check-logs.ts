@@ -27,9 +27,9 @@ export function searchNodeLogs(
 ): NodeLogsValue {
   const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
 
-  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a
-  // failure. A simulation prints such lines itself, also for exits that a fault explains, and
-  // records every other crash anyway.
+  // Ignore crash output if a supervisor restarts the nodes, because crashes are then expected. Also
+  // ignore it in a simulation, which records crashes directly, and prints such lines even for exits
+  // that a fault caused.
   const genericPatterns = [...crashPatterns, ...suspiciousPatterns].filter(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );

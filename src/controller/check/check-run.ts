@@ -100,7 +100,7 @@ function interruptionCheckers(history: readonly Operation[]): Checkers {
   return { run: () => ({ valid: 'unknown', reason, anomalies: [] }) };
 }
 
-/** The other checkers skip an event that they cannot read, so its run is never valid either. */
+/** A run with a malformed event is never valid, because the other checkers skip that event. */
 function malformedEventCheckers(history: readonly Operation[]): Checkers {
   const event = findMalformedEvent(history);
   if (event === undefined) {
@@ -156,7 +156,7 @@ function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine:
   return spec.script === null ? requireMinSuccesses(progress, requestedLoad(spec, history, machine)) : progress;
 }
 
-/** The checkers for what only some runs record. */
+/** Returns the checkers that apply only to some runs, depending on what the run recorded. */
 function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const logs = lastEvent(history, 'node-logs');
   const driverErrors = checkDriverErrors(history);
@@ -215,7 +215,10 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
   ];
 }
 
-/** The only warnings that a swarm omits: other runs fill these gaps, and it sums up restarts. */
+/**
+ * Returns the warnings that a swarm omits for its individual runs. Its other runs make up for gaps
+ * in coverage, and it reports restarts in total.
+ */
 export function singleRunWarnings(spec: RunSpec, history: readonly Operation[], faults: Results['faults']): string[] {
   const requested = spec.nemeses.map(({ name }) => name).filter((name) => !isModule(name));
   const nemeses = [...requested, ...faults.map(({ nemesis }) => nemesis)];
@@ -298,7 +301,8 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   }
   const missedShare = `${missedCount} of ${plural(crashPoints.length, 'crash point')}`;
   const missed = `${missedShare} were not reached in time, because the node made too few disk calls`;
-  // Among any number of faults, some are bound to find their node idle or dead.
+  // A few misses are normal, because a node may be idle or dead. They make the verdict unknown only
+  // if all crash points were missed, or the user asked for an exact number of faults.
   const isMissDecisive = requested !== null || missedCount === crashPoints.length;
   if (spec.script === null && missedCount > 0 && isMissDecisive) {
     return { valid: 'unknown', reason: missed, anomalies: [] };

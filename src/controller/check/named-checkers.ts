@@ -32,7 +32,7 @@ export interface NamedChecker {
   streamChecker?(request: CheckerOptions, head: readonly Operation[]): StreamChecker | undefined;
 }
 
-/** Its request must name a model, which `checkHistory` infers if the user gave none. */
+/** Requires `model` in its options. `checkHistory` infers a model if the user gave none. */
 export const linearizability: NamedChecker = {
   name: 'linearizability',
   summary: 'each operation takes effect atomically, according to --model',

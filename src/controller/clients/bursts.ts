@@ -1,3 +1,6 @@
+// A *burst* is a group of operations that start at the same instant, to provoke race conditions. An
+// operation's *function* is its `f`, such as `read` or `write`.
+
 import { type Random, type SeekableRandom, seededRandom } from '../../base/random.ts';
 import type { Invocation } from '../../system/tested-node.ts';
 
@@ -11,22 +14,23 @@ export interface SharedChoice {
 }
 
 /**
- * The most alternatives that a shared choice may have. A workload may rely on a choice among more
- * to be unique, as for an ID.
+ * A choice among more alternatives than this is never shared, because the workload may be using it
+ * to generate a unique ID.
  */
 const maxAlternatives = 100_000;
 
-/** After this many bursts of one function each, the shared choice probably picks the function. */
+/** After this many bursts with only one function each, the shared choice probably picks `f`. */
 const maxUnmixedBursts = 3;
 
 /**
- * Gives the operations of a burst the same key, by making the workload choose it for each of them.
- * Overwriting their keys would break what a workload keeps for each key, such as its next unique
- * value, and so cause false anomalies.
+ * Gives the operations of a burst the same key, by making one of the workload's random choices come
+ * out the same for all of them. Overwriting the keys instead would corrupt the workload's state for
+ * each key, such as its next unique value, and so cause false anomalies.
  *
- * Which choice decides the key is found by trial: after a burst whose keys differed or were absent,
- * the next choice is shared. Many races need two different functions, so the trial also moves on
- * from a choice that has never let a burst mix them.
+ * The choice that decides the key is found by trial. Suppose that a workload picks a function and
+ * then a key. Sharing choice 0 gives a burst with different keys, so the next burst shares choice
+ * 1, which works. The search also moves on if a burst has no keys, or if the bursts never mix
+ * functions, because many races need two different functions.
  */
 export class Bursts {
   /** The workload's source of randomness. */
@@ -35,7 +39,7 @@ export class Bursts {
   /** The keys of the current burst's operations, and the most choices that one of them has made. */
   readonly #keys = new Set<Invocation['key']>();
   #maxChoiceCount = 0;
-  /** The functions of the operations that made the shared choice, in this burst and in all. */
+  /** The functions of the operations that made the shared choice: in this burst, and ever. */
   readonly #functions = new Set<string>();
   readonly #allFunctions = new Set<string>();
   /** The positions at which a burst has had different functions. */
@@ -72,7 +76,8 @@ export class Bursts {
       this.#burstsAtPosition >= maxUnmixedBursts &&
       !this.#mixingPositions.has(this.#position);
     if (this.#keys.size > 1 || this.#keys.has(undefined) || neverMixes) {
-      // If operations make only one choice, the second position shares nothing.
+      // Cycle through at least two positions, so that a workload with a single choice also gets
+      // bursts that share nothing.
       this.#position = this.#position + 1 < Math.max(2, this.#maxChoiceCount) ? this.#position + 1 : 0;
       this.#burstsAtPosition = 0;
     }

@@ -74,7 +74,7 @@ export type Pace = 'eager' | 'ordinary' | 'serial' | 'light';
 
 const lightRate = 10;
 
-/** Hard cases make many shorter pauses, which would only clutter the history. */
+/** A pause in the load is recorded only if it lasts this long, to keep the history readable. */
 const minRecordedPauseNs = 1e9;
 
 /** The load of the closing phase. Its pace may change at any time. */
@@ -225,8 +225,8 @@ export class Clients {
   }
 
   /**
-   * Starts the load again after `stop`, with the same clients and connections. These operations
-   * come one by one rather than in bursts, and no script has them.
+   * Starts the load again after `stop`, with the same clients and connections. These operations use
+   * no bursts, and are not recorded for a scripted replay.
    */
   resume(load: ClosingLoad): void {
     this.#closing = load;
@@ -243,7 +243,7 @@ export class Clients {
     this.#startDueOperations();
   }
 
-  /** See `LoadControl`. */
+  /** Restricts the load for a nemesis, or lifts the restriction if `limit` is null. */
   restrict(limit: LoadLimit | null): void {
     const nowNs = this.#ports.clock.nowNs();
     const durationNs = nowNs - this.#pausedSinceNs;
@@ -282,7 +282,8 @@ export class Clients {
       } else if (idle.length === 0) {
         this.#waiting.push(start);
       } else {
-        // An unknown outcome would close a subscription before it is checked.
+        // Prefer workers without a subscription. An unknown outcome closes the worker's client,
+        // which would end its subscription before it is checked.
         const subscribers = this.#ports.workload.subscriptions?.().map((each) => each.client) ?? [];
         const others = idle.filter(({ index }) => !subscribers.includes(index));
         start(this.#randomAfterLoad.pick(others.length > 0 ? others : idle));
@@ -381,7 +382,7 @@ export class Clients {
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
     const random = bursts.random.getState();
     const next = bursts.generate(shared, () => (isReadOnly ? workload.nextRead?.(client) : workload.next(client)));
-    // A workload that has run out of operations can still show a recovery by its probes.
+    // If the workload has run out of operations, the closing phase sends its probe operation.
     const invocation = next === 'done' && this.#closing !== null && !isReadOnly ? workload.probe(node) : next;
     const isEmpty = typeof invocation !== 'object';
     if (this.#closing === null) {
@@ -392,7 +393,8 @@ export class Clients {
     }
 
     this.#requestCounts.set(node, this.requestCount(node) + 1);
-    // Under a restricted load, an operation counts as an acknowledged write until it is not one.
+    // Count the operation against the write limit now, and take that back on completion unless it
+    // was an acknowledged write.
     const limit = this.areOnlyReading ? null : this.#limit;
     if (limit !== null) {
       limit.count--;
@@ -584,7 +586,7 @@ function toCompletionOperation(
   return { process, f: invocation.f, ...key, ...value, ...completion, node };
 }
 
-/** A workload may add fields for its own use. The file omits them, and checkers refuse them. */
+/** Returns the fields that belong in the history, without any that the workload has added. */
 function recordedFields({ f, key, value, final }: Invocation): Invocation {
   const keyField = key === undefined ? {} : { key };
   return final ? { f, ...keyField, value, final } : { f, ...keyField, value };

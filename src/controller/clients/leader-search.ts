@@ -33,8 +33,8 @@ export class LeaderSearch {
   /** When each node got the first and the last request since its latest response. */
   readonly #silences = new Map<string, { readonly firstNs: number; readonly lastNs: number }>();
   /**
-   * Has the error message of each node whose latest operation got no definite response. Such a node
-   * counts as silent, although it may have said what is wrong, as with a status of 503.
+   * The error message of each node whose latest operation got no definite response. Such a node
+   * counts as silent, even if it sent an error such as HTTP 503.
    */
   readonly #lastErrors = new Map<string, string | undefined>();
 
@@ -130,7 +130,10 @@ export class LeaderSearch {
     return silence !== undefined && nowNs - silence.firstNs > maxSilenceNs && nowNs - silence.lastNs < retryAfterNs;
   }
 
-  /** Reports shorten the message, so it begins with the nodes that are most likely to lead. */
+  /**
+   * Builds the failure that lists each node's response. The likeliest leaders come first, because
+   * reports truncate the message.
+   */
   #noLeader(responses: ReadonlyMap<string, string | undefined>, hints: readonly string[]): Completion {
     const hinted = this.#nodesNamedBy(hints.join(' '));
     const rank = (node: string): number => (hinted.includes(node) ? 0 : 2) + (responses.has(node) ? 1 : 0);

@@ -5,7 +5,10 @@ import type { NewOperation } from '../../history/operation.ts';
 /** Healthy networks have such delays, so they cannot explain a standstill of many seconds. */
 const maxMildDelayMs = 20;
 
-/** Tracks the faults that have not been healed, except for plain actions and mild delays. */
+/**
+ * Tracks the faults that have not been healed. Mild network delays do not count, and neither do
+ * operator actions that no fault interrupts.
+ */
 export class ActiveFaults {
   readonly #nodesByFault = new Map<string, readonly string[]>();
   #startCount = 0;

@@ -15,7 +15,7 @@ export interface Call {
   readonly f: string;
   readonly keys: readonly string[];
   readonly outcome: CallOutcome;
-  /** On the cluster's clock. */
+  /** The time of the invocation, on the cluster's clock. */
   readonly beginNs: number;
 }
 
@@ -25,8 +25,8 @@ export class CallMonitor {
   loadCount = 0;
   readonly loadKinds = new Set<string>();
   /**
-   * The longest time under load for which operations were served without any fault, only to fail
-   * again. A window of that length proves nothing.
+   * The longest *remission* during the load: a period without faults in which operations were
+   * served, and which ended with a failure. The closing phase must succeed for longer than this.
    */
   longestRemissionNs = 0;
 
@@ -37,9 +37,9 @@ export class CallMonitor {
     { readonly invocation: NewOperation; readonly beginNs: number }
   >();
   readonly #activeFaults = new Set<string>();
-  /** The first response since the last fault or failure. */
+  /** The time of the first response since the last fault or failure. */
   #servedSinceNs = Infinity;
-  /** Null during the load. */
+  /** Receives each completed call after the main load has ended. Null until then. */
   #listener: ((call: Call) => void) | null = null;
   /** The `loadCount` at the first and the last write of each key. */
   readonly #writes = new Map<string, { readonly first: number; last: number }>();
@@ -51,7 +51,7 @@ export class CallMonitor {
 
   observe(operation: NewOperation): void {
     const { process, type, f } = operation;
-    // The probes before the load may be of a kind that the load does not have.
+    // Forget the probes that preceded the load, because the load may never use their `f`.
     if (isEvent(operation, 'first-operations')) {
       this.loadKinds.clear();
     }
@@ -82,7 +82,7 @@ export class CallMonitor {
     });
   }
 
-  /** Ends the count of the load, and reports each operation. Returns a function to stop. */
+  /** Stops collecting statistics, and passes calls to `listener`. Returns a function to stop. */
   subscribe(listener: (call: Call) => void): () => void {
     this.#listener = listener;
     return () => {

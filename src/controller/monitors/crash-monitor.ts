@@ -8,7 +8,7 @@ import { restartDelayMs, stableAfterMs } from '../../cluster/supervisor.ts';
  */
 const maxConsecutiveRestarts = 5;
 
-/** The time that the survivors of a dead cluster get to respond. They may need no majority. */
+/** Once most nodes have exited, the others still get this long, as they may need no majority. */
 export const survivorTimeoutMs = 5000;
 
 /**
@@ -67,7 +67,7 @@ export class CrashMonitor {
    */
   track(node: string, deadline: Deadline): () => Promise<CrashState> {
     let lastCrashBeforeDeadline = this.#lastCrashes.get(node);
-    // Only if the cluster restarts nodes itself: the latest start that was noticed, and when.
+    // If Kubernetes restarts the nodes, these track the latest start and when it was noticed.
     let seenStartCount = 0;
     let seenStartMs = 0;
 
@@ -85,7 +85,7 @@ export class CrashMonitor {
         return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
       }
 
-      // Only a crash after the deadline shows that the node has had its time.
+      // A crash loop requires a crash after the deadline, when the time to recover is over.
       if (!deadline.isExpired()) {
         lastCrashBeforeDeadline = last;
       }
@@ -95,8 +95,7 @@ export class CrashMonitor {
 
       const cluster = this.#cluster;
       if (cluster.restartsNodes) {
-        // The kubelet's back-off is neither uptime, nor time in which the node could have
-        // recovered.
+        // Wait out the kubelet's restart backoff, so that it does not count as uptime.
         await cluster.restart(node);
         if (cluster.startCount(node) > seenStartCount) {
           seenStartMs = cluster.clock.nowNs() / 1e6;

@@ -4,7 +4,7 @@ import type { NewOperation } from '../../history/operation.ts';
 /** Tracks the nodes whose data a fault may have damaged. */
 export class DamageMonitor {
   readonly #damaged = new Set<string>();
-  /** The nodes with a faulty disk, by fault. Only its healing reports whether it did damage. */
+  /** The nodes of each active disk fault. They count as damaged until healing shows otherwise. */
   readonly #atRisk = new Map<string, readonly string[]>();
 
   get nodes(): ReadonlySet<string> {

@@ -43,7 +43,7 @@ export class MemberMonitor {
   readonly timeoutMs: number;
   /** These nodes have reported members. In some libraries, only a leader does. */
   readonly nodes = new Set<string>();
-  /** While this is true, no change is in progress, so nodes without indexes must agree too. */
+  /** Whether no change can be in progress. Nodes must then agree even if they report no index. */
   isAtRest = (): boolean => false;
   readonly #deps: MemberMonitorDeps;
   readonly #reports = new Map<string, Report>();
@@ -123,7 +123,7 @@ export class MemberMonitor {
   }
 }
 
-/** A system's own roles may be a node's local opinion, so only these are told from voters. */
+/** Any other role is treated as a voter, because it may reflect only one node's local view. */
 const comparedRoles = ['learner', 'incoming', 'outgoing', 'demoted'];
 
 function describeMembers({ members }: ReportedStatus): string | null {

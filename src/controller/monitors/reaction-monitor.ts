@@ -1,5 +1,5 @@
-// Records how the nodes react to faults, so that `checker/episodes.ts` can tell it from the history
-// alone. No verdict depends on these events.
+// Records how the nodes react to faults, so that `checker/episodes.ts` can describe the reactions
+// from the history alone. No verdict depends on these events.
 
 import type { Clock } from '../../base/ports/clock.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';

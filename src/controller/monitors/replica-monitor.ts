@@ -7,7 +7,7 @@ import type { RecordOperation } from '../../history/operation.ts';
 import type { AppliedState } from '../../system/node-status.ts';
 
 const intervalMs = 1000;
-/** The pause after a digest as a multiple of its duration, to bound the load of a large state. */
+/** After computing a digest, a node rests this many times as long, to limit the extra load. */
 const pausePerLatency = 20;
 const digestTimeoutMs = 10_000;
 
@@ -43,7 +43,7 @@ export class ReplicaMonitor {
     this.#isStopped = true;
   }
 
-  /** Takes the result of a routine poll. */
+  /** Compares the digest in a polled status. A digest that must be fetched is rate-limited. */
   observe(status: ReportedStatus): void {
     const { node, applied } = status;
     const nowMs = () => this.#cluster.clock.nowNs() / 1e6;

@@ -17,7 +17,7 @@ import type { StatusRules } from './status-rules.ts';
 const stalledMs = 4 * rolePollMs;
 /** Real nodes are polled this often if they respond quickly, so that brief leaderships are seen. */
 const minPollMs = 100;
-/** The pause after a poll as a multiple of its duration, to bound the load of a slow `status`. */
+/** The pause after a poll is this many times its duration, so a slow `status` adds little load. */
 const pausePerLatency = 5;
 
 /** Records the reactions of simulated nodes that are not polled. Returns a function that stops. */
@@ -52,13 +52,13 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
         return;
       }
 
-      // Only `boot` can tell a silent node from one that something inside its container has
-      // restarted. Without it, each silence counts as a restart.
+      // A node that did not respond may have restarted inside its container. Unless its status has
+      // a `boot` counter, assume that it did.
       if (status === null) {
         silences++;
       } else if (starts === cluster.startCount(node)) {
         const incarnation = `${starts} ${status.boot ?? silences}`;
-        // The rules count polls to allow for a start, so faster polls must not shorten that time.
+        // `StatusRules` measures its grace periods in polls, so feed it at a fixed, slower rate.
         if (sentNs >= rulesDueNs) {
           rulesDueNs = sentNs + rolePollMs * 1e6;
           rules?.add(status, incarnation, cluster.clock.nowNs());
@@ -128,8 +128,9 @@ function roleOf(status: ReportedStatus | null): NodeRole['role'] {
 }
 
 /**
- * Records what polls show of snapshots. A node caught up by one if its log ended before another
- * node's snapshot, and now it has one beyond that end.
+ * Records the first snapshot and the first catch-up that the polls show. A node has caught up from
+ * a snapshot if its log ended before another node's snapshot index, and its own snapshot index is
+ * now past that end.
  */
 export function watchSnapshots(record: RecordOperation): (node: string, status: Partial<NodeStatus> | null) => void {
   const reached = new Set<string>();

@@ -14,7 +14,7 @@ const latePolls = 10;
 /** A claim to lead is late if it begins this long after any node first reported its term. */
 const lateAfterNs = 1.5e9;
 
-/** The responses of one process, without a gap in which it may have restarted. */
+/** Consecutive status responses of one node, between which it cannot have restarted. */
 interface Series {
   readonly incarnation: string;
   previous: ReportedStatus;

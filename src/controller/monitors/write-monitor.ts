@@ -4,11 +4,11 @@ import type { NewOperation } from '../../history/operation.ts';
 import { isServed, type TraitTable } from '../../history/operation-traits.ts';
 import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports.ts';
 
-/** Nemeses poll often enough to need no more than the latest writes. */
+/** Only this many recent writes are kept, which is enough because nemeses poll often. */
 const maxKept = 200;
 const failuresPerStall = 3;
 
-/** Tracks the clients' writes, for the nemeses that follow them. */
+/** Tracks the clients' writes, for the nemeses that time their faults by them. */
 export function createWriteMonitor(
   clock: Clock,
   nodes: readonly string[],
@@ -16,7 +16,7 @@ export function createWriteMonitor(
   traits: TraitTable,
 ): WriteMonitor & {
   readonly observe: (operation: NewOperation) => void;
-  /** Whether writes have worked, but the latest have all failed, or all hang since a healing. */
+  /** Whether writes once succeeded, but now keep failing, or have hung since the last healing. */
   readonly areStalled: () => boolean;
 } {
   let pendingNodes = new Set(nodes);

@@ -1,6 +1,6 @@
-// The next fault often cures what the last one has left stuck, by a restart or an election. So a
-// paced run injects nothing while a cluster without faults stands still. A cluster that is merely
-// slow gets its next fault as soon as it moves.
+// Checks that the cluster recovers between two paced faults. If a fault leaves the cluster stuck,
+// the next fault often hides that bug by causing a restart or an election. So the next fault waits
+// until the cluster makes progress.
 
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import { formatList } from '../../checker/verdict.ts';
@@ -14,7 +14,11 @@ const pollMs = 100;
 const maxWaitUnderLoadMs = 500;
 const statusTimeoutMs = 2000;
 
-/** See `FaultDeps.staysStuck`. */
+/**
+ * Waits until lagging followers advance, the nodes agree on the members, and writes succeed.
+ * Resolves to true if that times out, and nothing such as another fault explains it. `isCaughtUp`
+ * says that the caller has already seen all nodes catch up with one leader.
+ */
 export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean> {
   const hadFault = run.activeFaults.track();
   const isExcused = (): boolean =>
@@ -27,7 +31,8 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
     return false;
   }
 
-  // Writes may cure a follower too, for example through a newer snapshot, so they soon pause.
+  // Pause the load after a short wait. More writes could also hide a stuck follower, for example by
+  // causing a new snapshot to be sent.
   const grace = deadlineAfter(run.cluster.clock, maxWaitUnderLoadMs);
   const onWait = (): void => {
     if (grace.isExpired() && !run.clients.areOnlyReading) {
@@ -61,8 +66,8 @@ async function awaitService(run: Run, isCaughtUp: boolean, isExcused: () => bool
 }
 
 /**
- * Waits until each node that is behind the leader has moved. Otherwise records a `commit-lag`
- * event, and resolves to false.
+ * Waits until each node that is behind the leader has advanced its commit index. On timeout,
+ * records a `commit-lag` event and resolves to false.
  */
 async function awaitFollowers(run: Run, onWait: () => void, isExcused: () => boolean): Promise<boolean> {
   const goal = (await leaderStatus(run.cluster, statusTimeoutMs))?.commitIndex ?? 0;

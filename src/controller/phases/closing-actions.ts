@@ -1,6 +1,6 @@
 // The end of the closing phase: the operator's actions that have worked in this run must work
-// again. They come after the clients' part, because an action may cure a node that is stuck. For
-// the same reason, the transfer is last, and the first action that keeps failing ends the step.
+// again. An action may get a stuck node going, and so hide a bug. Therefore the actions run after
+// the closing load, the leadership transfer runs last, and none runs after one that keeps failing.
 //
 // A snapshot or a membership change may also replace the bad files that the final restart is meant
 // to expose. So before such a restart, they are repeated only if their latest call has failed.
@@ -29,7 +29,7 @@ interface Failure {
 
 interface DueAction {
   readonly name: string;
-  /** An action on a node that has succeeded only once may be one that cannot be repeated. */
+  /** False if the action has succeeded only once, and so may work only once by design. */
   readonly isRepeatable: boolean;
   /** Resolves to null on success. `turn` counts the earlier attempts. */
   attempt(leader: string | null, turn: number): Promise<Failure | null>;
@@ -118,8 +118,9 @@ async function retry(run: Run, { name, isRepeatable, attempt }: DueAction): Prom
 }
 
 /**
- * The action must succeed on some node. If it does on several, or has on several followers, it is
- * not reserved for one, so it must also succeed wherever it has done so in the same role.
+ * Repeats a single-node action, such as a snapshot, on all nodes. It must succeed on at least one.
+ * If it works on several nodes now, or worked on several followers earlier, it is evidently not
+ * limited to one node. It must then succeed on every node where it worked before in the same role.
  */
 function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]): DueAction {
   const successes = calls.filter(({ hasSucceeded }) => hasSucceeded);
@@ -155,7 +156,7 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
   return { name, isRepeatable: successes.length > 1, attempt };
 }
 
-/** Demotes or removes a follower, whichever has worked, and makes it a voter again. */
+/** Demotes or removes a follower, whichever worked earlier, and makes it a voter again. */
 function membershipChange(run: Run, demotes: boolean): DueAction {
   const { cluster, options } = run;
   const attempt = async (leader: string | null, turn: number): Promise<Failure | null> => {
@@ -171,7 +172,7 @@ function membershipChange(run: Run, demotes: boolean): DueAction {
   return { name: 'changeMembers', isRepeatable: true, attempt };
 }
 
-/** Any new leader will do, because not every system lets the chosen node win. */
+/** Transfers the leadership. Any new leader will do, as the chosen node does not always win. */
 function transfer(run: Run): DueAction {
   const attempt = async (leader: string | null, turn: number): Promise<Failure | null> => {
     const { witness, error, isDeclined = false } = await transferTo(run.cluster, followerAt(run, leader, turn));
@@ -189,7 +190,7 @@ function transfer(run: Run): DueAction {
   return { name: 'transferLeadership', isRepeatable: true, attempt };
 }
 
-/** The followers take turns, because a system may refuse a particular one. */
+/** Picks another follower for each attempt, because a system may refuse a particular one. */
 function followerAt({ cluster }: Run, leader: string | null, turn: number): string {
   const followers = servingNodes(cluster).filter((node) => node !== leader);
   return followers[turn % followers.length]!;

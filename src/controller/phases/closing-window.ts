@@ -1,5 +1,8 @@
-// A window is a series of operations without a failure. This file says when one is evidence enough
-// that a system serves its clients, and `closing.ts` looks for one.
+// A *window* is a series of operations without a failure. This file decides when a window is long
+// and varied enough to show that the system has recovered. `closing.ts` applies the load.
+//
+// An operation is *served* if it succeeds or gets a normal refusal. Its *kind* is its `f`, such as
+// `read`. A *route* is a kind overall, on one node, or on one key, such as `read on n1`.
 
 import { addToList } from '../../base/multimap.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
@@ -10,8 +13,8 @@ export interface WindowGoal {
   readonly size: number;
   readonly minDurationNs: number;
   /**
-   * After this time without a failure, a slow workload has shown enough if it has `minSize`
-   * operations. One that does not gets `maxFactor` times as long.
+   * A window of this duration is complete with only `minSize` operations, to allow for slow
+   * workloads. After `maxFactor` times this duration, it is complete with any number.
    */
   readonly maxDurationNs: number;
   readonly minSize: number;
@@ -21,14 +24,17 @@ export interface WindowGoal {
   readonly keys: readonly string[];
 }
 
-/** A workload may be done with a kind or a key. A window gives those up at this many sizes. */
+/**
+ * After this many times `size` operations, a window stops waiting for missing kinds and keys,
+ * because the workload may no longer use them.
+ */
 const maxFactor = 3;
-/** A key that is still in use is written within this many operations for each long-lived key. */
+/** A window waits for unwritten keys for at most this many operations per key in its goal. */
 const operationsPerKey = 20;
 
 export class ClosingWindow {
   served = 0;
-  /** What the goal still lacks. */
+  /** The nodes, kinds and keys of the goal that have not been served yet. */
   readonly nodes: Set<string>;
   readonly kinds: Set<string>;
   readonly #keys: Set<string>;
@@ -47,7 +53,7 @@ export class ClosingWindow {
     this.#keys = new Set(goal.keys);
   }
 
-  /** Begins anew. Nodes and kinds that were served need not recur, except those of `failed`. */
+  /** Restarts the window. Nodes and kinds stay ticked off, except those of the `failed` call. */
   restart(goal: WindowGoal, beginNs: number, failed?: Call): void {
     this.#goal = goal;
     this.#beginNs = beginNs;
@@ -75,8 +81,9 @@ export class ClosingWindow {
   }
 
   /**
-   * Counts an error that is no failure, but no service either, such as an expected 503. Other
-   * clients may keep one node or one key from being served for long, but not all.
+   * Records an error that neither ends the window nor counts as served, such as an expected 503.
+   * With `dependsOnOthers`, other clients may have caused it, for example by holding a lock. It
+   * then counts only against its kind, not against its node or keys.
    */
   addTolerated(call: Call, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
     if (!this.#goal.kinds.includes(call.f)) {
@@ -88,7 +95,7 @@ export class ClosingWindow {
     }
   }
 
-  /** The tolerated errors of the routes that have had many and nothing else, and are still used. */
+  /** Returns the errors of the routes that keep getting tolerated errors, and were never served. */
   unservedCalls(nowNs: number): Call[] {
     const recentNs = nowNs - this.#goal.maxDurationNs / 4;
     const unserved = [...this.#errorsByRoute.values()].filter(
@@ -120,7 +127,6 @@ export class ClosingWindow {
   }
 }
 
-/** A route is one kind of operation: anywhere, on one node, or on one key. */
 function routesOf({ f, node, keys }: Call): string[] {
   return [f, `${f} on ${node}`, ...keys.map((key) => `${f} of ${key}`)];
 }

@@ -2,6 +2,8 @@
 // without failures. It follows the first final reads, because its writes could overwrite a lost
 // write, or wake a follower that stays behind while idle.
 //
+// A *window* is a long enough series of served operations (o) with no failure (x) among them:
+//
 //   healthy       ooooooooo                              one short window
 //   backing off   xxxx  xxxx    xxoxooooooooooooooooooo  a failure makes the window longer
 //   broken        oooxoooooxooxooooooox | ooxoooxoox     failures after the timeout (|) end it
@@ -21,21 +23,21 @@ import type { Run } from '../run-state.ts';
 import { ClosingWindow, type WindowGoal } from './closing-window.ts';
 import { findDownLinks, requireNetwork } from './recovery.ts';
 
-/** A system that fails one request in ten passes this many once in a thousand tries. */
+/** The fewest operations in a window. At a failure rate of 10%, one window in 1,000 passes. */
 const minWindowSize = 66;
-/** After a failure there are many tries, so each needs this size and duration. */
+/** After a failure, a window needs this size and duration, so that retries do not pass by luck. */
 const maxWindowSize = 400;
 const retryWindowMs = 10_000;
-/** The first window has a fifth of the load's operations, and 5 % of its time up to this. */
+/** The first window lasts at least 5% of the run's time limit, or this long if that is less. */
 const maxFirstWindowMs = 1500;
 
 /**
- * After this many failures the load pauses, for half of the time spent or left, whichever is less.
- * A long back-off then costs few operations, and a simulation skips it.
+ * After this many failures, the load pauses for half of the elapsed or the remaining recovery time,
+ * whichever is less. Waiting out a system's long backoff then takes few operations.
  */
 const failuresPerPause = 20;
 const minPauseMs = 250;
-/** A key that has failed stays in use until this many of its operations were served in a row. */
+/** After an operation fails, the workload keeps using its key until this many are served on it. */
 const keyRecoveryCount = 30;
 
 /**
@@ -77,7 +79,7 @@ class WindowSearch implements ClosingLoad {
     const { calls, cluster, options } = run;
     const { timeLimitMs, recoveryTimeoutMs, rate } = options;
     this.nodes = nodes;
-    // Replication is cheaper in batches, while a service may take one for an overload.
+    // Replicated systems handle batches efficiently, but a batch might overload a service.
     this.batchSize = options.system.kind === 'replicated' ? Infinity : 1;
     this.#run = run;
     this.#beginNs = cluster.clock.nowNs();
@@ -137,7 +139,7 @@ class WindowSearch implements ClosingLoad {
     return this.#isCutShort || this.#window.isComplete(this.#nowNs);
   }
 
-  /** Also waits for the operations in flight, because one that hangs fails only at its timeout. */
+  /** Applies load until `isDone`, then waits for operations in flight, which may yet time out. */
   async #loadUntil(isDone: () => boolean): Promise<void> {
     const { clients, cluster } = this.#run;
     const startNs = this.#nowNs;
@@ -148,7 +150,7 @@ class WindowSearch implements ClosingLoad {
 
     const failureCount = this.#failures.length;
     await clients.stop();
-    // Waiting for those operations is no part of a new window.
+    // If one of them failed, start the new window now, so that the wait does not count towards it.
     if (this.#failures.length > failureCount) {
       this.#restartWindow();
     }
@@ -209,9 +211,9 @@ class WindowSearch implements ClosingLoad {
   }
 
   /**
-   * The run's own load may be the reason for failures, through conflicts that nobody has declared
-   * or through overload. So if they go on, the load gets lighter. That does not apply to a
-   * service's quick 5xx or lost connection, which no load excuses.
+   * Returns the pace of the load after a failure. The load gets lighter if failures persist,
+   * because it may be causing them through conflicts or overload. It stays the same after a
+   * service's immediate 5xx response or lost connection, which load does not justify.
    */
   #paceAfter(failure: FailedRequest): Pace {
     const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;
@@ -248,7 +250,7 @@ class WindowSearch implements ClosingLoad {
       beginNs,
       endNs: this.#nowNs,
     };
-    // The user's patterns also match what only the server knows about an error.
+    // `expectedErrors` may also match the server's side of an error, such as what it logged.
     const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
     return failedRequests([request], serverErrors, redact)[0]!;
   }
@@ -259,7 +261,7 @@ class WindowSearch implements ClosingLoad {
       return { durationNs, failing: [], window: null };
     }
     if (!this.#window.isComplete(this.#nowNs)) {
-      // Operations that failed only at first have recovered.
+      // Report only recent failures. Operations that failed only at first have recovered.
       const isRecent = ({ beginNs }: Call) => beginNs - this.#beginNs > (this.#run.options.recoveryTimeoutMs / 2) * 1e6;
       const failing = summarizeFailures(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
       return { durationNs, failing, window: null };

@@ -32,9 +32,9 @@ const shortWaitMs = 120_000;
 export const longWaitMs = 20 * 60_000;
 
 /**
- * How long to wait for background work. The default exceeds common cache lifetimes, and a worker
- * may back off for as long as a node may. Virtual time is cheap enough to wait for the jobs in a
- * database too.
+ * How long to wait for background work. The default exceeds common cache lifetimes, and is at least
+ * the recovery timeout. A simulation with dependencies waits long enough for a job queue to retry
+ * abandoned jobs, because virtual time is cheap.
  */
 export function backgroundTimeoutMsOf({ backend, system, recoveryTimeoutMs }: RunSpec): number {
   const defaultMs = backend === 'sim' && system.dependencies.length > 0 ? longWaitMs : shortWaitMs;
@@ -54,7 +54,7 @@ export function convergenceTimeoutMsOf(options: RunSpec): number {
   return isLinearizable(options) ? replicationTimeoutMsOf(options) : backgroundTimeoutMsOf(options);
 }
 
-/** The longest pause between two attempts. It grows in long waits, so that hours take few. */
+/** The longest pause between two attempts. It grows, so that a wait of hours takes few attempts. */
 export function maxPauseMsAfter(waitedMs: number): number {
   return waitedMs > 2 * shortWaitMs ? Math.ceil(waitedMs / 10) : 5000;
 }
@@ -135,7 +135,7 @@ export async function awaitCommitIndexes(run: Run, nodes: readonly string[]): Pr
   return outcome === 'converged';
 }
 
-/** How often nodes that keep applying at rest are asked for digests at a common index. */
+/** The most extra polls to get digests at a common index, if idle nodes keep applying entries. */
 const maxDigestRounds = 20;
 
 /**
@@ -196,7 +196,7 @@ export async function compareMembers(
   if (reporters.length > 1) {
     const poll = async (node: string) => members.observe(node, await nodeStatus(cluster, node, statusTimeoutMs));
     const describeWait = () => 'the nodes to agree on the members';
-    // A node that has not recovered may rightly know other members.
+    // Require agreement only if all nodes have recovered. Otherwise some may rightly be outdated.
     members.isAtRest = () => nodes.length === servingNodes(cluster).length && !isExcused();
     await repeatWhileBehind(run, 2 * members.timeoutMs, describeWait, async () => {
       await Promise.all(reporters.map(poll));
@@ -222,7 +222,7 @@ export async function recordCommitLag(run: Run, nodes: readonly string[], outcom
   }
 }
 
-/** Leaves out the nodes that do not respond, or report no commit index. */
+/** Returns each node's commit index, omitting nodes that do not respond or report none. */
 export async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {
   const statuses = await Promise.all(nodes.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
   return new Map(
@@ -272,10 +272,10 @@ export async function repeatWhileBehind(
       progressedAtMs = usableMs();
       stallDeadline = machine.deadline(timeoutMs);
     } else if (isStalled) {
-      // Overload extends a deadline only so far. As for a recovery, 90% of the time is enough.
+      // Blame the system only if it had at least 90% of the timeout while the machine kept up.
       return usableMs() - progressedAtMs >= 0.9 * timeoutMs ? 'timeout' : 'overloaded';
     }
-    // Slow rounds of reads can use up the time although nothing has moved since the first.
+    // Report `progressing` only after real progress. Slow reads alone can also use up the time.
     if (hasProgressed && hardDeadline.isExpired()) {
       return 'progressing';
     }

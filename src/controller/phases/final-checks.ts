@@ -16,8 +16,8 @@ const maxQuoteLength = 200;
 const firstDelayMs = 250;
 
 /**
- * Repeats each of the system's final checks until it holds or background work has had its time, and
- * records the last outcomes. Resolves to whether all hold.
+ * Repeats each of the system's final checks until it holds or the timeout for background work
+ * expires, and records the last outcomes. Resolves to whether all hold.
  */
 export async function runFinalChecks(run: Run): Promise<boolean> {
   beginEvent(run.record, 'final-checks');

@@ -1,5 +1,5 @@
-// A power cut of some nodes cannot show a missing sync, because the others still have the data. So
-// the final restart of a run with power faults cuts all nodes off at once.
+// A power cut of some nodes cannot show a missing fsync, because the others still have the data. So
+// the final restart of a run with power faults cuts the power of all nodes at once.
 
 import { present } from '../../base/assert.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
@@ -8,13 +8,13 @@ import { beginEvent, endEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
 
 const writeCount = 5;
-/** A read-only load may never get to that many writes. */
+/** Limits the wait for the writes, because the workload may only read. */
 const writeTimeoutMs = 3000;
 const pollMs = 2;
 
 /**
- * Has new writes acknowledged, because a system that syncs late has caught up during the final
- * reads. Then cuts the power of `nodes`, which lose what they have not synced.
+ * Makes a few writes, and then cuts the power of `nodes`, which lose what they have not synced. The
+ * writes must be fresh, because a system that syncs too late has synced the older ones by now.
  */
 export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], files: PowerCutFiles): Promise<void> {
   const { cluster, clients, writes, record } = run;
@@ -24,7 +24,7 @@ export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], fi
   const hasWritten = async () => writes.acknowledgedWrites() >= goal || null;
   clients.resume({ nodes, pace: 'eager', batchSize: 1 });
   await pollUntil(cluster.clock, pollMs, run.machine.deadline(writeTimeoutMs), hasWritten);
-  // No fault would excuse the failure of an operation in flight.
+  // Let pending operations finish. The checkers would blame the system if this cut failed them.
   await clients.stop();
   if (run.hasWorkloadFailed) {
     await run.workloadFailure;

@@ -82,11 +82,11 @@ export async function closeAndReadAgain(run: Run, nodes: readonly string[], stat
   }
 
   const isServed = await applyClosingLoad(run, undamaged);
-  // Without more reads, the checkers could take the new writes for lost.
+  // Read again even after a failure, or the checkers could report the new writes as lost.
   return (await readFinalState(run, nodes)) === 'complete' && isServed && areAllUp;
 }
 
-/** Repeats the operator's actions that are due, and the final reads. Resolves to their success. */
+/** Repeats the actions that worked earlier, and the final reads. Resolves to whether all worked. */
 export async function actAndReadAgain(run: Run, nodes: readonly string[]): Promise<boolean> {
   const isWanted = run.ending.kind === 'whole' && !run.interrupt.requested && run.damagedNodes.size === 0;
   const actions = isWanted ? dueActions(run) : [];
@@ -125,7 +125,7 @@ export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   endEvent(record, 'final-restart', nodes);
 
-  // The nodes must remember their members, so those are not restored again.
+  // Do not restore the membership this time, because the nodes must recover it from their disks.
   const recoveredNodes = await awaitNodes(run, { restoresMembers: false });
   return (await readAndCheck(run, recoveredNodes)) === 'complete' && recoveredNodes.length === nodes.length;
 }
@@ -133,7 +133,7 @@ export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}
 async function awaitNodes(run: Run, { restoresMembers = true } = {}): Promise<readonly string[]> {
   const { cluster, workload, perform, record, options, machine, crashes } = run;
   const createDeadline = () => crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs));
-  // This is the last step of healing, so the time for the recovery begins after it.
+  // Finishing a node's replacement is part of healing, so the recovery timeout starts afterwards.
   const unreplaced = await finishReplacement(cluster, createDeadline());
   return awaitRecovery(cluster, workload, perform, record, {
     timeoutMs: options.recoveryTimeoutMs,
@@ -154,7 +154,7 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalSt
   const hasFailingReads = outcome === 'unresponsive' && nodes.length > 0 && recordUnread(run, calls, beginNs);
   const areLevel = await awaitReplicas(run, nodes, outcome);
 
-  // An invariant may depend on work that a node which has not recovered still has to do.
+  // Run the final checks only if all nodes are up, since they may depend on any node's work.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
   const checksHold = !(run.options.system.hasFinalChecks && areAllUp) || (await runFinalChecks(run));
   if (hasFailingReads || !areLevel || !checksHold) {
@@ -181,8 +181,9 @@ async function awaitReplicas(run: Run, nodes: readonly string[], outcome: Conver
 }
 
 /**
- * Records an `unread` event. Returns whether some read has kept failing: in all its attempts, over
- * at least half of the recovery timeout. Otherwise the time may have gone into other reads.
+ * Records an `unread` event, which says that the final reads did not finish. Returns whether some
+ * read kept failing for at least half of the recovery timeout. If none did, the reads may just have
+ * been too slow.
  */
 function recordUnread(run: Run, calls: readonly Call[], beginNs: number): boolean {
   const { cluster, options, traits } = run;

@@ -9,14 +9,15 @@ import type { RunSpec } from '../spec/run-spec.ts';
 import { longWaitMs } from './convergence.ts';
 
 /**
- * Node's default keep-alive ends a half-open connection within this time. A longer wait could only
- * remove a warning, and many correct services would pay for it.
+ * The shorter wait that applies if every node with hanging work has a half-open connection. Node's
+ * default TCP keep-alive closes such a connection within this time. These hangs cause only a
+ * warning, so waiting longer is not worthwhile.
  */
 const halfOpenTimeoutMs = 75_000;
 const minPauseMs = 10;
 /** TCP may take two minutes to retransmit after a long outage. */
 const minTimeoutMs = 150_000;
-/** In a longer wait, data and sessions may expire, which later reads would take for a loss. */
+/** After a longer wait, no more reads follow, because expired data would look like lost data. */
 const maxHarmlessWaitMs = 10_000;
 
 export function hangTimeoutMsOf({ system }: RunSpec): number {
@@ -24,8 +25,8 @@ export function hangTimeoutMsOf({ system }: RunSpec): number {
 }
 
 /**
- * Waits for work to end, and records a `hangs` event if some does not. Resolves to whether all of
- * it has ended soon enough for more reads.
+ * Waits for pending requests and cron jobs, and records a `hangs` event if some never end. Resolves
+ * to whether all of them ended within `maxHarmlessWaitMs`.
  */
 export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): Promise<boolean> {
   const { cluster, options, interrupt } = run;

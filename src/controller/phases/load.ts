@@ -45,8 +45,9 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
 const successPollMs = 20;
 
 /**
- * If faults left too few successes for a verdict, a simulation's load goes on, for at most the time
- * limit again. If they left none, the faults had nothing to destroy, and the run stays unknown.
+ * Extends a simulation's load by up to another time limit, if too few operations have succeeded for
+ * a verdict. If none has succeeded, the faults had no data to endanger, so the load is not extended
+ * and the verdict stays unknown.
  */
 async function extendLoad({ cluster, options, successes, interrupt, offsets }: Run): Promise<void> {
   const choseFaults = options.script === null && options.nemeses.length > 0;
@@ -57,7 +58,7 @@ async function extendLoad({ cluster, options, successes, interrupt, offsets }: R
   const { clock } = cluster;
   const endNs = clock.nowNs() + options.timeLimitMs * 1e6;
   while (!successes.hasEnough(options) && clock.nowNs() < endNs && !interrupt.requested) {
-    // End on a whole millisecond of the history, so that a script's time limit can repeat that.
+    // End on a whole millisecond, so that a scripted replay can use the same duration as its limit.
     const fractionNs = (clock.nowNs() - offsets.originNs) % 1e6;
     await sleep(clock, toDelayMs(successPollMs * 1e6 - fractionNs));
   }
@@ -139,7 +140,8 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> 
       endIfDone();
     });
     const unsubscribe = interrupt.onRequest(() => end(resolve));
-    // Virtual time costs nothing, and a script must be able to repeat the length of its load.
+    // End a real run early if most nodes have exited. A simulation runs on, because that is cheap,
+    // and its scripted replay must have the same duration.
     run.cluster.onCrash(() => {
       if (run.cluster.backend !== 'sim' && run.crashes.isClusterDead) {
         end(resolve);

@@ -92,7 +92,7 @@ function unlessEmpty<Collection extends object>(collection: Collection): Collect
   return Object.keys(collection).length === 0 ? undefined : collection;
 }
 
-/** The waits of one recovery. The public fields collect their findings, as in `RecoveryValue`. */
+/** Probes the nodes during one recovery. The public fields go into the `recovery` event. */
 class RecoveryProbes {
   readonly silent: Record<string, UnresponsiveNode> = {};
   readonly declining: string[] = [];
@@ -122,8 +122,8 @@ class RecoveryProbes {
     const completion = await probeUntilOk(cluster, this.#workload, this.#perform, node, deadline, crashState);
 
     if (completion.type === 'ok') {
-      // A `NotLeader` shows only that the node is alive. `awaitCommitIndexes` checks the rest
-      // later.
+      // A redirect to the leader shows only that this node is alive. Note the node if it reports no
+      // commit index, because `awaitCommitIndexes` then cannot check that it catches up.
       const isRedirected = completion.node !== undefined;
       if (isRedirected && (await nodeStatus(cluster, node, statusTimeoutMs))?.commitIndex === undefined) {
         this.redirecting.push(node);
@@ -171,9 +171,9 @@ class RecoveryProbes {
       return undefined;
     }
     do {
-      // Nodes that have exited before may do so again, which brings the deadline forward.
+      // Use short attempts if a node has exited, because more exits may make the deadline earlier.
       const attemptMs = crashes.hasSeenExit ? Math.min(timeoutMs, survivorTimeoutMs) : timeoutMs;
-      // A needless change could cure a node that is stuck, or that has the wrong members.
+      // Request a change only if needed, since it could hide a stuck node or a wrong membership.
       const isRestored = await areAllVoters(this.#cluster, attemptMs);
       if (isRestored || (isRestored === false && (await restoreMembership(this.#cluster, attemptMs)).ok)) {
         return this.#elapsedMs();

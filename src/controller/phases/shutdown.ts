@@ -2,7 +2,8 @@
 // the next deployment, such as a connection that never returns to its pool. So the signal goes to
 // the processes that lived through the faults, before the final restart replaces them.
 //
-// Only a simulation knows who handles the signal: to the kernel, every Node.js process does.
+// This phase runs only in simulations, which can see whether a program has a SIGTERM handler. From
+// the outside, every real Node.js process appears to have one.
 
 import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes, terminationGraceMs } from '../../cluster/cluster.ts';
@@ -14,7 +15,7 @@ export async function shutDownGracefully(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   const { inspector, clock } = cluster;
   const isWanted = run.options.system.kind === 'service' && run.ending.kind !== 'reads' && !run.interrupt.requested;
-  // A server rightly waits for an unanswered request, which the check `hangs` has dealt with.
+  // Skip nodes with unanswered requests. They may rightly wait, and the `hangs` check covers them.
   const busy = inspector?.pendingWork().map(({ node }) => node) ?? [];
   const nodes = servingNodes(cluster).filter((node) => inspector?.handlesSigterm(node) && !busy.includes(node));
   if (!isWanted || nodes.length === 0) {
@@ -28,7 +29,7 @@ export async function shutDownGracefully(run: Run): Promise<boolean> {
   });
   await Promise.all(nodes.map((node) => cluster.terminate(node)));
   beforeKill.cancel();
-  // The last `shutdown` event is recorded in the next turn.
+  // Yield to the event loop, so that the last node's `shutdown` event is recorded first.
   await sleep(clock, 0);
   endEvent(record, 'final-shutdown', { withStalledConnection });
   return true;

@@ -105,15 +105,16 @@ function startNodes(run: Run): Promise<ClusterMetadata | null> {
 }
 
 /**
- * Resolves to null if the built-in system crashed, because its setup cannot be the user's mistake.
- * Otherwise rejects, with the signatures of the crash unless the nodes were killed externally.
+ * Handles a node that did not come up. If the built-in system crashed, resolves to null, so that
+ * the crash gets a verdict. A user's system may just be misconfigured, so this rejects instead,
+ * with a `StartupCrashError` if the crash can be identified.
  */
 async function handleStartupExit(run: Run, error: UsageError): Promise<null> {
   const { cluster, options } = run;
-  // A simulated node reports its crash in an event of its own.
+  // Yield, because a simulated node reports its crash asynchronously.
   await sleep(cluster.clock, 0);
   const history = run.earlyEvents;
-  // A database that does not start says more about this machine than about the system.
+  // If only a dependency crashed, the likely cause is this machine and not the system.
   const ownNodes = [...options.nodes, ...workersOf(cluster.system)];
   if (!eventsOf(history, 'node-crash').some(({ value }) => ownNodes.includes(value.node))) {
     throw error;

@@ -18,7 +18,10 @@ import type { Run } from '../run-state.ts';
 const statusTimeoutMs = 5000;
 const leaderPollMs = 50;
 
-/** Waits for the probe of `raftLibrary` on each node. Throws a UsageError if it cannot work. */
+/**
+ * Waits for each node's probe, the code that reports the status of a program on the Raft library.
+ * Throws a UsageError if the probe cannot work.
+ */
 export async function requireProbes(run: Run): Promise<void> {
   const { cluster, machine, options, interrupt } = run;
   const timeout = machine.deadline(options.recoveryTimeoutMs);

@@ -1,5 +1,6 @@
-// A subscription that falls silent returns nothing wrong, and the final reads open new ones. So
-// each that is still open must deliver a marker (an ordinary last write), or report an error.
+// Detects subscriptions, such as watches, that have silently stopped delivering events. The final
+// reads cannot, because they open new subscriptions. So this phase makes one last ordinary write to
+// each key, the *marker*. Every open subscription must deliver its markers, or report an error.
 //
 // This comes after all checks of the final state, because a write may wake a replica that is
 // behind, or take the position of a lost write. The timeout starts only when new readers have found
@@ -70,7 +71,7 @@ async function writeMarker(run: Run, key: string, create: () => Invocation): Pro
   const nodes = servingNodes(run.cluster);
   const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
   for (let attempt = 0; ; attempt++) {
-    // A timeout closes the client, so it must not be one with a subscription.
+    // Use the spare client, which has no subscription, because a timeout closes the client.
     const { type, error } = await run.perform(nodes[attempt % nodes.length]!, create(), spareClient);
     if (type === 'ok') {
       return undefined;
@@ -83,8 +84,8 @@ async function writeMarker(run: Run, key: string, create: () => Invocation): Pro
 }
 
 /**
- * Reads until the subscription has caught up, has ended or stays idle. Resolves to a problem if the
- * harness ended it by a timeout, which is no error that the system has reported.
+ * Reads until the subscription has caught up, has ended or stays idle. If a read times out, the
+ * harness itself closes the subscription, so this resolves to a message that it went unchecked.
  */
 async function readUntilIdle(run: Run, { client, node, read, remaining }: Subscription): Promise<string | undefined> {
   const deadline = run.machine.deadline(run.options.recoveryTimeoutMs);

@@ -1,5 +1,5 @@
-// The limits within which scenarios choose: the faults that the user has named, or else those that
-// the system claims to survive.
+// Decides which faults a scenario may use: those that the user has named, or else the system's
+// *claims*. A claim is a fault that the system says it survives, such as `kill:target=one`.
 
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
@@ -25,13 +25,13 @@ const defaultTolerated = ['partition', 'kill', 'pause'];
 export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] {
   const { given, mode } = context;
   const claimed = withActions(mode === 'swarm' ? simulatedFaults(context) : claimedFaults(context), context);
-  // A bare name, such as `--nemesis kill`, does not widen what the system claims about that kind.
+  // A bare name, such as `--nemesis kill`, inherits the options of the system's claims for it.
   const named = given.nemeses?.flatMap((spec) => {
     const claims = claimed.filter((claim) => claim.name === spec.name && isSchedulable(claim));
     return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
   });
   const fitting = (named ?? claimed).filter((spec) => fitsCluster(context, spec));
-  // A swarm would otherwise draw shapes that need `changeMembers`.
+  // If the system can only replace nodes, fix `shape=wipe`, so that a swarm draws no other shape.
   return fitting.map((spec) =>
     mode === 'swarm' && onlyReplaces(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
   );
@@ -42,19 +42,19 @@ function onlyReplaces({ system: { actions } }: SystemConfig, { name, options }: 
   return canReplace && (actions.changeMembers === undefined || options['shape'] === 'wipe');
 }
 
-/** A system may list `upgrade`, and have no newer version for some of its options. */
+/** Returns the system's claims, without `upgrade` if these options have no image to upgrade to. */
 function claimedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const listed = (listedFaults(system, options) ?? portableFaults(system, options)).map(parseNemesis);
   return listed.filter(({ name }) => name !== 'upgrade' || upgradeImageOf(system, options) !== undefined);
 }
 
-/** To declare an action is to claim that it is safe, whatever else the system survives. */
+/** Adds the `action` nemesis if the system defines actions, which implies that they are safe. */
 function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig): readonly NemesisSpec[] {
   const isMissing = nodeActionsOf(system).size > 0 && !claimed.some(({ name }) => name === 'action');
   return isMissing ? [...claimed, nemesisSpec('action')] : claimed;
 }
 
-/** The claims about actions, such as `action:name=compact`, to which a scenario may add times. */
+/** Returns the allowed `action` nemeses that have no schedule, such as `action:name=compact`. */
 export function allowedActions(context: ScenarioContext): readonly NemesisSpec[] {
   return allowedFaults(context).filter((spec) => spec.name === 'action' && isSchedulable(spec));
 }
@@ -83,8 +83,8 @@ export function isSchedulable({ name, options }: NemesisSpec): boolean {
 }
 
 /**
- * Whether a system claims to survive a kill of all nodes. One that lists no faults may live in
- * memory, so it claims only those that the user has `chosen`.
+ * Whether a system claims to survive a kill of all nodes. A system without `survives` may keep its
+ * data in memory, so the nemeses that the user has `chosen`, if any, stand in for its claims.
  */
 export function survivesFullRestart(
   { system, options }: SystemConfig,
@@ -94,7 +94,7 @@ export function survivesFullRestart(
   return claimed.some((spec) => (spec.name === 'kill' || spec.name === 'power') && mayCrashAll(spec));
 }
 
-/** A run with power faults ends with one of all nodes, if the system claims to survive that. */
+/** A run with power faults ends by cutting the power of all nodes, if the system survives that. */
 export function finalPowerCutOf(
   { system, options }: SystemConfig,
   nemeses: readonly NemesisSpec[],

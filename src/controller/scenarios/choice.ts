@@ -28,7 +28,8 @@ export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
   const byName = new Map([...scenarios, ...own].map((scenario) => [scenario.name, scenario]));
   const rows = [...byName.values()].filter((scenario) => isApplicable(scenario, context));
 
-  // Each row spreads its entries evenly between 0 and 1. Offsets keep rows of equal weight apart.
+  // Interleave the scenarios. Each gets `weight` evenly spaced positions between 0 and 1, shifted
+  // by its index. For example, A with weight 2 and B with weight 1 give the queue A, A, B.
   const entries = rows.flatMap((scenario, index) => {
     const length = scenario.weight;
     return Array.from({ length }, (_, entry) => ({ scenario, position: (entry + index / rows.length) / length }));
@@ -42,7 +43,10 @@ export function chooseScenario(context: ScenarioContext, seed: number): Scenario
   return { scenario, seed, repetition: Math.floor(seed / queue.length) };
 }
 
-/** Chooses the scenario that applies to every system, in a repetition without file damage. */
+/**
+ * Chooses the scenario that applies to every system. Its odd `repetition` makes `separateDamage`
+ * prefer the other faults to file damage.
+ */
 export function chooseFallback(context: ScenarioContext, seed: number): ScenarioChoice {
   const scenario = present(findScenario(fallbackNames[context.mode]), 'the fallback is a scenario');
   return { scenario, seed, repetition: 1 };
@@ -60,7 +64,7 @@ export function planRun({ scenario, seed, repetition }: ScenarioChoice, context:
   return { ...separateDamage(fallbackPlan, run), scenario: fallback };
 }
 
-/** Like `planRun`, without the faults that need a missing feature. */
+/** Like `planRun`, but omits the faults that need a feature which this machine lacks. */
 export function planAvailable(
   choice: ScenarioChoice,
   context: ScenarioContext,
@@ -85,7 +89,10 @@ export function planAvailable(
   };
 }
 
-/** A system that survives damaged files, and other faults, need not survive both at once. */
+/**
+ * If a plan has both file damage and other faults, keeps only the damage in even repetitions, and
+ * only the other faults in odd ones. A system that survives each need not survive both at once.
+ */
 function separateDamage(plan: Plan, { given, repetition }: ScenarioRun): Plan {
   const { nemeses } = plan;
   if (given.nemeses !== undefined || !nemeses.some(damagesFiles) || nemeses.every(damagesFiles)) {

@@ -1,12 +1,13 @@
-// The plans of the swarm scenarios with dense faults (nemesis/dense.ts). Their runs are short and
-// lightly loaded, so that the CPU time goes to elections, repairs and restarts.
+// The plans of the swarm scenarios with *dense* faults: many short faults that overlap (see
+// nemesis/dense.ts). Their runs are short and lightly loaded, so that the CPU time goes to
+// elections, log repairs and restarts.
 
 import type { Range } from '../../base/duration.ts';
 import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
 import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
 
-/** The kinds of dense faults, each with the options of which a run draws one set. */
+/** The option sets of each nemesis. A run draws one, so a repeated set is more likely. */
 const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
   partition: [{ shape: 'isolate-one' }, { shape: 'isolate-one' }, {}],
   kill: [{}, {}, { signal: 'term' }],
@@ -22,18 +23,18 @@ const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
   transfer: [{ hops: '1' }, { hops: '5' }],
 };
 
-/** Each dense run has one of these, which depose leaders. */
+/** The `dense` scenario always includes one of these nemeses, because they depose leaders. */
 const mainKinds = ['partition', 'partition', 'power', 'pause', 'kill'];
 const changeKinds = ['membership', 'transfer'];
 
 /**
- * A plan assumes this election timeout if the system states none. The run then measures the real
- * one, which sets the pace of its faults, and gets more time to do so.
+ * A plan assumes this election timeout if the system states none. The run then gets an extra
+ * `measuringMs` to measure the real timeout.
  */
 const assumedElectionMs = 300;
 const measuringMs = 6000;
 
-/** Returns the minimum election timeout, and the time limit of a run that lasts `count` of them. */
+/** Returns the minimum election timeout, and a time limit of `count` such timeouts. */
 function timesOf({ system, options }: ScenarioRun, count = 40) {
   const statedMs = system.tuning?.timing?.(options).electionTimeoutMs[0];
   const electionMs = statedMs ?? assumedElectionMs;
@@ -60,7 +61,7 @@ export function plannedChanges(run: ScenarioRun): Plan {
 }
 
 export function diskErrors(run: ScenarioRun): Plan {
-  // A brief fault fails one call, and lets the code that mishandles the error go on.
+  // Keep the fault brief, so that a node which ignores the error carries on with a working disk.
   return busyPlan(run, nemesisSpec('disk', { target: 'one', fault: 'eio', for: '15ms' }));
 }
 
@@ -71,8 +72,8 @@ function busyPlan(run: ScenarioRun, fault: NemesisSpec): Plan {
 }
 
 /**
- * The row of a scenario that combines these faults, so that its runs spend their time in one part
- * of the protocol. Each argument lists alternatives, of which a run draws an allowed one.
+ * Returns the fields of a scenario that combines specific faults, to focus on one part of the
+ * protocol. Each argument lists alternative nemeses, and a run draws one from each list.
  */
 export function combining(
   ...choices: readonly (readonly string[])[]
@@ -87,32 +88,32 @@ export function combining(
 }
 
 /**
- * Messages take a large part of an election timeout, so candidates compete, and responses arrive
- * in later terms. A node that restarts at once gets messages that were meant for its former self.
+ * Plans link delays of the order of an election timeout, so that candidates compete, and responses
+ * arrive in later terms. Nodes also restart quickly, and get messages sent before their crash.
  */
 export function stalledLinks(run: ScenarioRun): Plan {
   const { given, random } = run;
   const { electionMs, timeLimitMs } = timesOf(run);
-  // With longer delays on all links, no election would ever end.
+  // Use shorter delays if all links are affected, or no election would ever finish.
   const target = random.pick(['one', 'all']);
   const delayMs = Math.ceil(random.pick(target === 'all' ? [0.15, 0.3] : [0.6, 2]) * electionMs);
   const fromMs = Math.floor((given.timeLimitMs ?? timeLimitMs) / 10);
   const stall = nemesisSpec('network', { target, fault: 'delay', delay: `${delayMs}ms`, from: `${fromMs}ms` });
 
-  // Each start may trigger the next crash, and starts cost much CPU time.
+  // Limit the number of crashes. Each restart may trigger the next crash, and costs much CPU time.
   const [crash] = random.shuffle(['kill', 'power'].filter((name) => allows(run, name)));
   const restarts = crash === undefined ? [] : [nemesisSpec(crash, { target: 'one', for: '10ms', times: 30 })];
   return { ...densePlan(run, [stall, ...restarts]), rate: Math.ceil(5000 / electionMs) };
 }
 
 export function tornWrites(run: ScenarioRun): Plan {
-  // Short outages leave time for more cuts, of which only some tear a write.
+  // Keep outages short to fit in many power cuts, because only some of them tear a write.
   return densePlan(run, [nemesisSpec('power', { target: 'one', call: 'tear', for: '10ms' })]);
 }
 
 /**
- * Dense faults end before a connection or a request times out, and the next one excuses a slow
- * recovery. This run has the same short timeouts, but one fault that outlasts them, and then none.
+ * Plans one long fault, followed by a period without faults. This covers what dense faults miss:
+ * they end before connections or requests time out, and leave no time to notice a slow recovery.
  */
 export function longOutage(run: ScenarioRun): Plan | null {
   const { given, random } = run;
@@ -123,7 +124,7 @@ export function longOutage(run: ScenarioRun): Plan | null {
 
   const atMs = random.integer(5, 10) * electionMs;
   const spec = random.pick(candidates(run, [...mainKinds, 'partition', 'network', 'network']));
-  // Lossy links drop requests while the leader stays, which takes more load and less time.
+  // Packet loss affects requests without deposing the leader, so it gets more load and less time.
   const isLossy = spec.name === 'network' && Object.keys(spec.options).length === 0;
   const fault = isLossy ? withNemesisOptions(spec, { target: 'all', fault: 'loss', percent: 10 }) : spec;
   const forMs = (isLossy ? 10 : random.integer(15, 70)) * electionMs;
@@ -168,13 +169,14 @@ export function densePlan(run: ScenarioRun, faults: readonly NemesisSpec[]): Pla
   return {
     nemeses,
     timeLimitMs,
-    // It costs a tenth of a short run, and many of those restart nodes anyway. But as a power
-    // cut, it is the surest test of durability.
+    // Skip the final restart in three of four runs, because it costs a tenth of a short run. Keep
+    // it with power faults, where it cuts the power of all nodes and is the best test of
+    // durability.
     ...(random.integer(1, 4) > 1 && !faults.some(({ name }) => name === 'power') && { finalRestart: 'none' }),
     rate: Math.ceil((random.pick([1, 2, 3]) * 1000) / electionMs),
     concurrency: { perNode: random.pick([2, 4]) },
     opTimeoutMs: [16 * electionMs, 16 * electionMs],
-    // A node must be able to restart and catch up between two faults.
+    // Scale latencies to the election timeout, so that a node can catch up between two faults.
     latencyUs: { link: latencyUs([0.01, 0.05]), sync: latencyUs([0.03, 0.08]), read: [5, 50] },
   };
 }

@@ -1,5 +1,5 @@
-// Scenarios ask for the cluster's pace and its hard cases (nemesis/paced/) as users do: by giving a
-// nemesis no schedule.
+// Helpers for scenarios with paced faults and hard cases (nemesis/paced/). A scenario requests them
+// in the same way as a user: by naming a nemesis without a schedule.
 
 import { faultVerbs } from '../../nemesis/paced/hard-case.ts';
 import { minPacedMs } from '../../nemesis/schedule.ts';
@@ -7,12 +7,12 @@ import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { allowedFaults, allows } from './allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
 
-/** In these hard cases, a node returns with a log that is longer, compacted away, or shorter. */
+/** In these hard cases, an old leader rejoins with a log that conflicts or needs a snapshot. */
 export const divergedLogCases = nemesisSpec('partition', {
   case: 'outdated-candidate+interrupted-catch-up+rival-logs',
 });
 
-/** Only a replicated system reacts to a fault. Others just wait for its end. */
+/** Whether faults can be paced, which needs at least three replicas and a long enough run. */
 export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
   return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
 }
@@ -23,10 +23,10 @@ export function playsHardCases(config: Pick<SystemConfig, 'system' | 'nodeCount'
   return hasSpareReplica(config) && specs.some(hasCases);
 }
 
-/** A nemesis that runs alone needs less than the default time limit for all of its shapes. */
+/** The time limit of a run with a single nemesis, which is enough to cover all of its variants. */
 const minSoloMs = 20_000;
 
-/** Returns the fields of a spec by which a run without a time limit finishes its hard cases. */
+/** Returns the spec fields that let a run without a time limit go on until its hard cases end. */
 export function openEndOf(
   config: Pick<SystemConfig, 'system' | 'nodeCount'>,
   specs: readonly NemesisSpec[],
@@ -44,9 +44,9 @@ export function allowsHardCases(context: ScenarioContext): boolean {
 }
 
 export function hardCases(run: ScenarioRun): Plan {
-  // A system that does not state its timeouts spends the first seconds on a measured failover.
+  // Allow more time if the system states no timeouts, because a failover must be measured first.
   const timeLimitMs = run.system.tuning?.timing === undefined ? 40_000 : minPacedMs;
-  // Requests cost most of the time. With many clients, some are idle while others hang at a leader.
+  // A low rate saves CPU time. Many clients ensure that some are free while others are blocked.
   return { nemeses: caseNemeses(run), timeLimitMs, rate: 25, concurrency: { perNode: 6 } };
 }
 

@@ -23,10 +23,11 @@ export function heavyLoad(run: ScenarioRun): Plan | null {
 }
 
 /**
- * Liveness is checked only during a fault that outlasts a failover. A light load suffices.
+ * Plans long faults of one kind under a light load. Liveness can be checked only during a fault
+ * that outlasts a failover.
  *
- * The operator's actions run before the first fault. The closing phase demands an action only
- * where it has worked, so it would otherwise miss one that this fault breaks for good.
+ * The operator's actions run before the first fault. The closing phase retests only actions that
+ * have worked before, so it would otherwise miss an action that the first fault breaks for good.
  */
 export function calm(run: ScenarioRun): Plan {
   const { timeLimitMs = 30_000 } = run.given;
@@ -60,7 +61,8 @@ export function overlappingFaults(run: ScenarioRun, timeLimitMs: number): readon
   const candidates = shuffledFaults(run);
   const count = Math.max(1, candidates.filter(() => run.random.integer(1, 3) === 1).length);
   const drawn = candidates.slice(0, toleratesNoFailure(run) ? Math.min(2, count) : count);
-  // Most runs of a replicated system cannot use a limited crash. If the user named one, these must.
+  // Always include a crash of only some nodes, such as `kill:target=one`, if the user asked for it.
+  // Most other scenarios for replicated systems cannot use such a nemesis.
   const owed = run.given.nemeses !== undefined && hasSpareReplica(run) ? candidates.filter(isLimitedCrash) : [];
   const chosen = [...new Set([...drawn, ...owed])];
 
@@ -88,7 +90,7 @@ function shuffledFaults(run: ScenarioRun): readonly NemesisSpec[] {
   return run.random.shuffle(specs);
 }
 
-/** Gives a nemesis one of these periods, of which each fault lasts for a random share. */
+/** Schedules a nemesis: `every` is drawn from `periodsMs`, and `for` is a random share of it. */
 function schedule(run: ScenarioRun, spec: NemesisSpec, periodsMs: readonly number[], timeLimitMs: number): NemesisSpec {
   if (hasSchedule(spec)) {
     return spec;
@@ -100,8 +102,8 @@ function schedule(run: ScenarioRun, spec: NemesisSpec, periodsMs: readonly numbe
 }
 
 /**
- * A lone node, or two that need a majority, stop serving under any fault. They get few and short
- * faults, or too little would succeed to check it.
+ * Whether any fault stops the system, as with one node or two replicas. Such a system gets few and
+ * short faults, or too few operations would succeed for a verdict.
  */
 function toleratesNoFailure({ system, nodeCount }: ScenarioRun): boolean {
   return nodeCount <= (kindOf(system) === 'replicated' ? 2 : 1);

@@ -17,7 +17,7 @@ function nemesesOf(context: ScenarioContext, names: readonly string[]): readonly
   return caseNemeses(names, (name) => allows(context, name) && (name !== 'membership' || canChange));
 }
 
-/** Returns the part of a scenario that plays these cases. They need an operator's actions. */
+/** Returns the fields of a scenario that plays the named cases, if the system defines actions. */
 export function repairs(names: readonly string[]): Pick<Scenario, 'applies' | 'plan'> {
   return {
     applies: (context) =>
@@ -29,8 +29,9 @@ export function repairs(names: readonly string[]): Pick<Scenario, 'applies' | 'p
 }
 
 /**
- * A leader that is cut off gets one uncommitted entry from each client, until it steps down. Only
- * the checker of broadcasts copes with enough clients for a long tail.
+ * Returns a load with many clients. An isolated leader gets only one uncommitted entry from each
+ * client, which then blocks. `snapshot-inside-tail` needs especially many such entries, but only
+ * the broadcast checker can handle that much concurrency.
  */
 function loadOf({ mode, system }: ScenarioRun, names: readonly string[]): Omit<Plan, 'nemeses'> {
   if (mode === 'swarm') {
@@ -47,7 +48,10 @@ function otherNodeCount({ nodeCount }: ScenarioContext): number {
   return nodeCount < 5 ? 5 : 3;
 }
 
-/** A system that states its `nodes` may work with no other number, unless members can change. */
+/**
+ * Whether the scenario may change the number of nodes. A system that sets `nodes` is assumed to
+ * need exactly that many, unless it supports membership changes.
+ */
 export function mayResize(context: ScenarioContext): boolean {
   const { system, given } = context;
   return (
@@ -61,8 +65,9 @@ export function mayResize(context: ScenarioContext): boolean {
 }
 
 /**
- * Plans the cases in which a leader is lost together with a minority. Only with five nodes can a
- * follower have an entry that is not committed. Random delays let followers overtake each other.
+ * Plans hard cases on five nodes instead of three, or the reverse. The size matters: with three
+ * nodes, an entry on the leader and one follower is already on a majority, but with five it is not.
+ * Random network delays make the followers lag by different amounts.
  */
 export function otherSize(run: ScenarioRun): Plan {
   const cases = nemesisSpec('partition', { case: 'rival-logs+deposed-leader+bare-majority+inherited-entries' });

@@ -13,23 +13,21 @@ import type { derivedOptions, plainOptions } from '../spec/run-options.ts';
 /** The purpose of one run: its faults, and the load that suits them. */
 export interface Scenario {
   readonly name: string;
-  /** A scenario of the system's own has none. */
+  /** Describes the scenario in one line. Absent if a system has defined the scenario. */
   readonly summary?: string;
-  /**
-   * Whether it is for the runs of a swarm, or for all others: single ones, and series in Docker.
-   */
+  /** `swarm` scenarios are for swarms. `single` ones are for single runs and series in Docker. */
   readonly mode: 'single' | 'swarm';
   /** The capabilities without which it does not apply to a system. */
   readonly needs?: readonly (keyof typeof capabilities)[];
   /** A further condition, usually that its faults are allowed. */
   readonly applies?: (context: ScenarioContext) => boolean;
-  /** The number of its entries in the queue of scenarios (choice.ts). */
+  /** How often seeds select this scenario, relative to the others (see choice.ts). */
   readonly weight: number;
-  /** Whether it gets the small clusters and short timeouts that dense faults need. */
+  /** Whether it has many short faults, and so should get a small cluster and short timeouts. */
   readonly isDense?: true;
-  /** The system's options that a swarm must not draw for it. */
+  /** Returns the system options that this scenario fixes, so that a swarm does not vary them. */
   readonly systemOptions?: (context: ScenarioContext) => SystemOptions;
-  /** Returns null if the system or the user rules it out. The fallback then plans the run. */
+  /** Plans a run. Returns null if it cannot, in which case a default scenario is used. */
   readonly plan: (run: ScenarioRun) => Plan | null;
 }
 
@@ -55,7 +53,7 @@ export interface ScenarioContext extends SystemConfig {
 /** The inputs from which a scenario plans one run. */
 export interface ScenarioRun extends ScenarioContext {
   readonly random: Random;
-  /** Grows by one whenever the queue repeats, so that a scenario can vary its faults in order. */
+  /** How often the seeds have cycled through all scenarios. Plans use it to vary their faults. */
   readonly repetition: number;
 }
 
@@ -67,7 +65,7 @@ type Settings = ValuesOf<
 /** The faults and load of one run. The user's own settings override the load. */
 export interface Plan extends Settings {
   readonly nemeses: readonly NemesisSpec[];
-  /** Replaces `nemeses` if the machine has none of them. If absent, the fallback plans the run. */
+  /** Used if this machine can inject none of `nemeses`. If absent, a default scenario is used. */
   readonly substitutes?: readonly NemesisSpec[] | undefined;
   /** Replaces the system's number of nodes. Only outside swarms. */
   readonly nodeCount?: number;
@@ -77,7 +75,7 @@ export interface Plan extends Settings {
   readonly transactions?: WorkloadOptions;
 }
 
-/** Whether the nodes are replicas, and are enough for a majority to outlive one. */
+/** Whether the system is replicated, and still has a majority after losing one node. */
 export function hasSpareReplica({ system, nodeCount }: Pick<SystemConfig, 'system' | 'nodeCount'>): boolean {
   return kindOf(system) === 'replicated' && nodeCount > 2;
 }

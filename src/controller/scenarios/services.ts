@@ -1,5 +1,6 @@
-// The plans of the scenarios for swarms of services: races, and faults that aim at drivers and
-// pools. One run with the right fault shows most such bugs. Repetitions vary strength and target.
+// The plans of the scenarios for swarms of services: race conditions, and faults that test database
+// drivers and connection pools. One run with the right fault shows most such bugs. Each time that a
+// scenario recurs, its `repetition` selects another strength or target.
 
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
@@ -14,11 +15,11 @@ import { overlappingFaults } from './random-faults.ts';
 import { hasDependencies, type Plan, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
 
 const resetRunMs = 10_000;
-/** Leaks need many resets. Other bugs need a connection that works for a while in between. */
+/** The reset rates to cycle through. Leaks need many resets, and other bugs need few. */
 const resetPercents = [20, 50, 10];
 /**
- * Packages give up, or change their state, after 6 to 60 seconds. The longest outage passes all of
- * those limits with no more operations than the others, so each dependency gets it first.
+ * The outage durations to cycle through, in seconds. Client libraries typically give up after 6 to
+ * 60 seconds. The longest outage comes first, because it exceeds all of those limits.
  */
 const outagesS = [120, 20, 45, 30, 70];
 
@@ -49,13 +50,14 @@ export function races(run: ScenarioRun): Plan {
   return { nemeses, timeLimitMs, burst: 4, rate: 30, concurrency: { count: 12 } };
 }
 
-/** Several kinds at once also break the reconnection that follows a reset. */
+/** Plans all kinds of connection reset at once, which also disrupts reconnecting after a reset. */
 export function allResets(run: ScenarioRun): Plan {
   return resets(run, shuffledResets(run));
 }
 
 export function mixedResets(run: ScenarioRun): Plan {
-  // Peers may never respond on a connection, or never leave it idle, so they get every kind.
+  // Without dependencies, use every kind of reset. Some kinds may have no effect between nodes,
+  // whose connections may be one-way or never idle.
   const plan = hasDependencies(run) ? resets(run, shuffledResets(run).slice(0, 2)) : allResets(run);
   return { ...plan, nemeses: [...plan.nemeses, ...overlappingFaults(run, run.given.timeLimitMs ?? resetRunMs)] };
 }
@@ -67,7 +69,7 @@ function shuffledResets(run: ScenarioRun): readonly ResetFault[] {
 export function resets({ system, given, random, repetition }: ScenarioRun, faults: readonly ResetFault[]): Plan {
   const { timeLimitMs = resetRunMs } = given;
   const names = [...dependenciesOf(system).keys()];
-  // A fault on one of several dependencies lets requests get as far as that one.
+  // Odd repetitions hit only one dependency, so that requests get past their calls to the others.
   const hitsAll = repetition % 2 === 0 || names.length < 2 || faults.includes('drop-commits');
   const nodes = hitsAll ? names.join('+') : wrappedAt(names, (repetition - 1) / 2);
   const options = {
@@ -91,7 +93,10 @@ export function stubErrors({ random, given: { timeLimitMs = 15_000 } }: Scenario
   return { nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
 }
 
-/** Plans a long outage of the next dependency. Without any, a node is isolated instead. */
+/**
+ * Plans a long outage in which a dependency refuses connections or does not respond. Repetitions
+ * cycle through the dependencies. If there are none, a node is isolated instead.
+ */
 export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | null {
   const { system, repetition } = run;
   const dependencies = [...dependenciesOf(system)];
@@ -102,13 +107,14 @@ export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | nu
   const forS = wrappedAt(outagesS, Math.floor(repetition / Math.max(1, dependencies.length)));
   const atS = forS / 4;
   const options = { ...(nodes === undefined ? { shape: 'isolate-one' } : { nodes }), at: atS, for: forS };
-  // A dependency that would lose its data in a restart refuses as it does behind a proxy: each
-  // handshake is reset.
+  // If the dependency may not be stopped, imitate the outage in the network. It then refuses
+  // connections as it would behind a proxy, by resetting each handshake.
   const onLinks =
     kind === 'refusing'
       ? nemesisSpec('network', { fault: 'reset-handshakes', percent: 100, ...options })
       : nemesisSpec('partition', options);
-  // If the process may be stopped, that causes every refusing outage and every third silent one.
+  // If it may be stopped, kill it for every refusing outage, and pause it for every third silent
+  // one.
   const spec = canStop && (kind === 'refusing' || repetition % 3 === 2) ? nemesisSpec(stop, options) : onLinks;
   if (!allows(run, spec.name)) {
     return null;
@@ -117,7 +123,7 @@ export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | nu
     nemeses: [spec],
     // The load is low, but 80 operations come before the outage, which is enough for a verdict.
     rate: Math.ceil(80 / atS),
-    // Resets hit busy connections. With quick responses, an outage finds them idle or blocked.
+    // Use low latencies, so that the outage finds connections idle. Other scenarios hit busy ones.
     latencyUs: { link: [50, 500], sync: [50, 200] },
     // The load ends before a client that is still backing off could miss `failoverMs`.
     timeLimitMs: (atS + forS) * 1000 + Math.min(4000, system.failoverMs ?? 4000),
@@ -127,7 +133,10 @@ export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | nu
   };
 }
 
-/** Slow links keep requests in flight when a signal comes. Odd repetitions include workers. */
+/**
+ * Plans rolling restarts with SIGTERM. Slow links keep requests in flight when the signal arrives.
+ * Odd repetitions also restart the service's background workers.
+ */
 export function deployment(run: ScenarioRun): Plan {
   const { timeLimitMs = 6000 } = run.given;
   const schedule = { signal: 'term', every: timeLimitMs / 2000, for: timeLimitMs / 20_000 };
@@ -154,7 +163,10 @@ export function restartableDependencies({ system }: SystemConfig): readonly stri
     .map(([name]) => name);
 }
 
-/** The load outlasts the time to recover, so that errors which never cease are seen. */
+/**
+ * Plans a restart of dependencies. The load outlasts the recovery timeout, to detect errors that
+ * never stop.
+ */
 export function dependencyRestart(run: ScenarioRun): Plan {
   const names = restartableDependencies(run);
   const nodes = run.repetition % 2 === 0 ? names.join('+') : wrappedAt(names, (run.repetition - 1) / 2);
@@ -169,7 +181,10 @@ export function dependencyRestart(run: ScenarioRun): Plan {
   };
 }
 
-/** An optional dependency refuses connections and returns empty. Later, it is silent. */
+/**
+ * Plans two outages of an optional dependency, such as a cache. First it is stopped and restarted
+ * without its data, and later it is cut off by a partition.
+ */
 export function optionalOutage(run: ScenarioRun): Plan | null {
   const { system, repetition } = run;
   const nodes = wrappedAt(optionalDependenciesOf(system), repetition);

@@ -42,17 +42,17 @@ export function fullSpeed(run: ScenarioRun): Plan {
 /**
  * Plans pauses of the leader, followed by partitions that make logs diverge.
  *
- * A client must still be waiting when its node resumes, or nobody sees what the node does with an
- * expired lease. But clients with a long timeout may all end up waiting for a paused leader. So the
- * other half time out early: they write to its successor, and then to the old leader again.
+ * Half of the clients have a long timeout, so that they are still waiting when the leader resumes,
+ * and see what it does with an expired lease. The other half time out early, so that they are free
+ * to write to its successor, and then to the old leader again.
  */
 export function pauses(run: ScenarioRun): Plan | null {
   const { status, failoverMs = defaultFailoverMs } = run.system;
   const pause = nemesisSpec('pause', { target: 'leader', ...repeatSchedule(run, 8, 6) });
 
-  // These partitions need the same clients: many, so that a deposed leader collects entries, and
-  // patient, so that they see what it makes of them. If the leader is unknown, each node is cut off
-  // in turn. Otherwise there is time for four attempts, and for the last one to miss its failover.
+  // The partitions suit the same clients: many of them give a deposed leader many uncommitted
+  // entries, and long timeouts show whether it acknowledges them. Without `status`, each node is
+  // cut off in turn. With it, the duration allows for four hard cases and one failover timeout.
   const isolateEach = nemesisSpec('partition', { shape: 'isolate-one', every: 7.5, for: 6 });
   const consensus =
     status === undefined
@@ -65,7 +65,8 @@ export function pauses(run: ScenarioRun): Plan | null {
 
 /**
  * Plans crashes of all nodes. The first is early, when a new cluster may not have persisted any
- * state. Reads are late, as some systems lose data in a cleanup 30 s after an election.
+ * state. The final reads are delayed, as some systems lose data in a cleanup 30 s after an
+ * election.
  */
 export function crashes(run: ScenarioRun): Plan | null {
   const durationMs = 40_000;
@@ -95,11 +96,11 @@ export function partitions(run: ScenarioRun): Plan | null {
 }
 
 /**
- * Plans a long outage for one node after another.
+ * Plans a long partition of one node after another, so that each serves reads while it catches up.
  *
- * A node returns from far behind, while readers wait on it. Meanwhile the others restart: many
- * systems keep thousands of entries in memory for a slow follower, and only then send a snapshot.
- * In the second half, the operator's actions run on the node while it catches up.
+ * The other nodes restart during the partition. That forces a snapshot transfer in systems that
+ * keep thousands of entries in memory for a slow follower. In the second half of the run, the
+ * operator's actions also run on the node while it catches up.
  */
 export function catchUp(run: ScenarioRun): Plan | null {
   const periodS = 15;
@@ -109,7 +110,7 @@ export function catchUp(run: ScenarioRun): Plan | null {
     return null;
   }
 
-  // A slow system would spend the whole run on restarts.
+  // Skip the restarts if a failover may take longer than one period.
   const restartsOthers = allows(run, 'kill') && (run.system.failoverMs ?? 0) <= periodS * 1000;
   const nodes = run.random.shuffle(existingNodesOf(run.system)?.names ?? nodeNames(run.nodeCount));
   const nemeses = Array.from({ length: outageCount }, (_, outage) => {
@@ -137,7 +138,7 @@ function maintenance(run: ScenarioRun, node: string, from: number): readonly Nem
   return allowsSlowDisk && fitsCluster(run, slowDisk) ? [slowDisk, ...actions] : actions;
 }
 
-/** Plans crashes of the fewest nodes, where no replica repairs what a node has failed to store. */
+/** Plans crashes of the smallest allowed cluster, where replicas are least able to mask a loss. */
 export function smallestCluster(run: ScenarioRun): Plan | null {
   const crashes = [
     nemesisSpec('power', { target: 'all', call: 1, every: 'write', for: '10ms' }),
@@ -155,8 +156,8 @@ export function smallestCluster(run: ScenarioRun): Plan | null {
 }
 
 /**
- * Plans pauses of single threads while the leadership keeps moving, so that they fall into changes
- * of role. Each outlasts a common election timeout, so the thread wakes up in a later term.
+ * Plans pauses of single threads while the leadership keeps moving, so that pauses coincide with
+ * role changes. A pause outlasts a typical election timeout, so the thread wakes in a later term.
  */
 export function threadPauses(run: ScenarioRun): Plan {
   const { timeLimitMs = 90_000 } = run.given;
@@ -167,10 +168,10 @@ export function threadPauses(run: ScenarioRun): Plan {
   return { nemeses: allows(run, elections.name) ? [elections, pause] : [pause], timeLimitMs };
 }
 
-/** Plans actions that short faults interrupt. The next follows as soon as the node is back. */
+/** Plans operator actions in quick succession, which short faults interrupt. */
 export function interruptedActions(run: ScenarioRun): Plan {
   const { timeLimitMs = run.backend === 'sim' ? 20_000 : 90_000 } = run.given;
-  // A real action takes milliseconds, in which writes must be in flight.
+  // In Docker, use a high rate, so that writes are in flight during an action of milliseconds.
   const load = run.backend === 'docker' && { rate: 500 };
   const nemeses = allowedActions(run).map((spec) => withNemesisOptions(spec, repeatSchedule(run, 0.5, 0.1)));
   return { nemeses, timeLimitMs, ...load };
@@ -220,7 +221,7 @@ export function standard(run: ScenarioRun): Plan {
   return setsPace(run, run.given.timeLimitMs) ? pacedStandard(run) : timedStandard(run);
 }
 
-/** The time that a run has for each kind of fault by default, and the least that one needs. */
+/** The default and the minimum run time for each kind of fault. */
 const usualMsPerKind = 6000;
 const minMsPerKind = 3000;
 
@@ -245,7 +246,7 @@ function firstFaults(specs: readonly NemesisSpec[], count: number): readonly Nem
 function timedStandard(run: ScenarioRun): Plan {
   const usualMs = plainOptions.timeLimitMs.default;
   const { timeLimitMs = usualMs } = run.given;
-  // Timed faults overlap. Beside partitions and kills, pauses would leave hardly any healthy time.
+  // Timed faults overlap, so omit pauses if partitions and kills already leave little healthy time.
   const isCrowded = allows(run, 'partition') && allows(run, 'kill');
   const all = standardFaults(run).filter((spec) => spec.name !== 'pause' || !isCrowded || hasSchedule(spec));
   const specs = kindOf(run.system) === 'replicated' ? firstFaults(all, timeLimitMs / usualMsPerKind) : all;
@@ -263,7 +264,7 @@ function timedStandard(run: ScenarioRun): Plan {
 
 function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
   const all = allowedFaults(run).filter(({ name }) => run.backend === 'sim' || name !== lateWrites.name);
-  // Pauses of threads rule out several other faults, and have a scenario of their own.
+  // Omit thread pauses by default. They conflict with other faults, and have their own scenario.
   return run.given.nemeses !== undefined || all.every(pausesThread) ? all : all.filter((spec) => !pausesThread(spec));
 }
 
@@ -276,10 +277,12 @@ function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
 const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2, disk: 8, power: 26 };
 
 /**
- * Adds the faults of a system's dependencies. Lost responses and lost writes need requests that
- * reach the database, and overlapping faults let few through. So lost responses are the first
- * fault, which comes alone, unless the system states a `failoverMs`, which takes a partition to
- * test. Durable dependencies are killed right after it, except in a scenario without faults.
+ * Adds faults of a system's dependencies: dropped responses, delays, errors from stubs, and a kill.
+ *
+ * The order matters, because the first nemesis injects its first fault alone, while requests still
+ * reach the database. Dropped responses need such requests, so they go first, unless the system
+ * states a `failoverMs`, which takes a partition to test. Dependencies that survive a kill are
+ * killed right after that first fault, unless `specs` is empty.
  */
 function withDependencyFaults(
   specs: readonly NemesisSpec[],
@@ -298,7 +301,7 @@ function withDependencyFaults(
   const lostResponses = ifSurvived('network', { fault: 'drop-responses', nodes });
   const needsStubErrors = stubsOf(system).length > 0 && !specs.some(({ name }) => name === httpErrors.name);
 
-  // Workers stay up, so that they have to cope with the outage.
+  // Do not kill the service's background workers, so that they have to cope with the outage.
   const durable = dependencies
     .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'kill'))
     .map(([name]) => name);

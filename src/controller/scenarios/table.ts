@@ -209,7 +209,8 @@ export const scenarios: readonly Scenario[] = [
     summary: 'many short faults of a few kinds, at random times',
     mode: 'swarm',
     needs: ['replicas'],
-    // Without a status, faults cannot aim at leaders or steps, so they deserve fewer runs.
+    // This is `dense` for systems without `status`. It has a lower weight, because its faults
+    // cannot target leaders or protocol steps.
     applies: (context) => context.system.status === undefined && allowsDenseFaults(context),
     weight: 3,
     isDense: true,
@@ -475,7 +476,7 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-/** These scenarios replace those that have no plan for a run. They apply to every system. */
+/** The scenarios to use when the selected one returns no plan. They apply to every system. */
 export const fallbackNames = { single: 'standard', swarm: 'mixed' } as const;
 
 /** Undefined for an unknown name, which a run of another version may have. */
@@ -483,13 +484,13 @@ export function findScenario(name: string | undefined): Scenario | undefined {
   return scenarios.find((scenario) => scenario.name === name);
 }
 
-/** For example, `calm: long faults of one kind, ...`. A system's own has only its name. */
+/** Returns `name: summary`, or only the name for a scenario that a system has defined. */
 export function describeScenario(name: string): string {
   const summary = findScenario(name)?.summary;
   return summary === undefined ? name : `${name}: ${summary}`;
 }
 
-/** Only the nodes that the harness starts in Docker are sure to have its launcher. */
+/** Pausing a thread needs the harness's launcher, so the harness must start the nodes in Docker. */
 function mayPauseThreads(context: ScenarioContext): boolean {
   return allowsThreadPauses(context) && !context.onKubernetes && existingNodesOf(context.system) === null;
 }
@@ -507,7 +508,7 @@ function mayReset(context: ScenarioContext): boolean {
   return hasConnections(context) && allows(context, 'network');
 }
 
-/** A long outage needs its own duration and rate. */
+/** Whether the user has left the time limit and the rate unset, so that a scenario can set them. */
 function isLoadOpen({ given }: ScenarioContext): boolean {
   return given.timeLimitMs === undefined && given.rate === undefined;
 }

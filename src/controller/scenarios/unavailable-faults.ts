@@ -11,7 +11,7 @@ import { withPlayableRepairs } from './case-nemeses.ts';
 
 /** The default faults that a run left out for lack of one feature. */
 export interface UnavailableFaults extends MissingFeature {
-  /** Such as `power` or `network:fault=delay`. */
+  /** The names of the faults, such as `power` or `network:fault=delay`. */
   readonly faults: readonly string[];
 }
 
@@ -43,7 +43,7 @@ export function availableFaults(
   return withPlayableRepairs(available);
 }
 
-/** An operator's action without a fault inside it does not count. */
+/** Whether any nemesis injects faults, as opposed to only running an operator's actions. */
 export function injectsFaults(nemeses: readonly NemesisSpec[]): boolean {
   return nemeses.some(({ name, options }) => isModule(name) || (getNemesisKind(name).injectsFaults?.(options) ?? true));
 }

@@ -20,7 +20,7 @@ export function valuesOfSpec({
   const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
   return {
     ...others,
-    // A time limit would end the run before its hard cases are done.
+    // Omit the time limit if the run had none, since it would cut the hard cases short.
     ...(!others.finishesCases && { timeLimitMs }),
     system: system.module ?? system.name,
     systemOptions: Object.fromEntries(Object.entries(system.options).filter(([name]) => isSet(name))),
@@ -42,8 +42,8 @@ export function optionsOfSpec(spec: RunSpec, values = valuesOfSpec(spec)): RunOp
 const noConfig = ' --config none';
 
 /**
- * The command that repeats a run, by default with all its options. If a test has defined some of
- * the run's code inline, this is a call for that test.
+ * Returns the command that repeats a run, by default with all its options. If some of the run's
+ * code was defined inline in a test, returns a `runChaos(...)` call instead.
  */
 export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), { ignoresConfig = false } = {}): string {
   if (hasInlineCode(spec)) {
@@ -54,8 +54,8 @@ export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), { ignoresC
 
 /**
  * Rebuilds a stored command, which may be untrusted, from the run's spec. The stored text only
- * selects the options, because without the system's module their defaults are unknown. If the
- * result differs from it, the command has all options.
+ * decides which options appear, because their defaults are unknown without the system's module. If
+ * the rebuilt command differs from the stored text, returns a command with all options instead.
  */
 export function restoreCommand(spec: RunSpec, stored: string): string {
   const words = shellSplit(stored);

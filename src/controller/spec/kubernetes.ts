@@ -8,8 +8,8 @@ import { isKubernetesPods } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
 
 /**
- * Whether a fault exists on Kubernetes, or else outside it. Faults of disks, clocks and threads
- * need a process that the harness has started.
+ * Whether a fault can be injected on the run's platform. Disk, clock and thread faults do not work
+ * on Kubernetes, because they need a process that the harness has started.
  */
 export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
   if (!onKubernetes) {

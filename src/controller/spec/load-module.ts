@@ -34,8 +34,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
 
   const { createJiti } = await import('jiti');
   const { codeCacheFolder } = await import('../../simulator/nodejs/code-cache.ts');
-  // The loader's default cache folder may be shared with other users on this machine. With a cache,
-  // the compiler need not even be loaded.
+  // Cache compiled modules, but not in jiti's default folder, which other users may share.
   const fsCache = codeCacheFolder() ?? false;
   const virtualModules = Object.fromEntries(await harnessModules());
 

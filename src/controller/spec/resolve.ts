@@ -49,7 +49,10 @@ import { validateSpec } from './validate-spec.ts';
  */
 export interface RunRequest extends LoadedCode, ValuesOf<typeof plainOptions & typeof derivedOptions> {
   readonly backend: RunSpec['backend'];
-  /** In a series, the seed selects the scenario. Any other run outside a swarm is `standard`. */
+  /**
+   * Whether the run is one of several in Docker, whose seeds select their scenarios. Otherwise it
+   * gets the `standard` scenario.
+   */
   readonly isSeries?: boolean;
 }
 
@@ -175,8 +178,8 @@ export function scenarioContext(request: RunRequest, mode: Scenario['mode']): Sc
 }
 
 /**
- * The number of consecutive seeds that cover all scenarios of a request. It is 1 if the user has
- * chosen the faults, so that the first scenario is nothing special.
+ * Returns how many consecutive seeds cover all scenarios of a request. Returns 1 if the user has
+ * chosen the faults or a planted bug, so that `randomSeed` may return any seed.
  */
 export function scenarioPeriodOf(request: RunRequest, mode: Scenario['mode']): number {
   const context = scenarioContext(request, mode);
@@ -333,7 +336,8 @@ function systemSpec(
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
     ...(Object.keys(definition.finalChecks ?? {}).length > 0 && { hasFinalChecks: true }),
-    // Users cannot edit what the built-in node survives.
+    // Note the nemeses that `survives` omits, but only for a user's system, where they can be
+    // added.
     ...(module !== null && unlistedNemesesOf(definition, options)),
     expectedErrors: expectedErrors.map(({ source, flags }) => ({ source, flags })),
     optionalDependencies: optionalDependenciesOf(definition),
@@ -377,7 +381,10 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
 }
 
-/** A call to a machine without power hangs for this long, and holds up the end of the run. */
+/**
+ * Returns the default operation timeout. A simulation scales it with the election timeout, because
+ * a request to a node without power hangs for this long, and delays the end of the run.
+ */
 function defaultOpTimeoutMsOf({
   system: { tuning },
   backend,

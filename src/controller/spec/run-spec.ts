@@ -93,7 +93,7 @@ export interface SystemSpec {
   readonly kind: SystemKind;
   readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
   readonly optionalDependencies: readonly string[];
-  /** How long requests may fail when one of those leaves or returns. */
+  /** How long requests may fail after an optional dependency goes down or comes back. */
   readonly fallbackMs: number;
   /** Whether `raftLibrary` compares the replicas by the bytes of their snapshots. */
   readonly comparesBytes?: true;
@@ -124,7 +124,7 @@ export function runFactsOf({ timeLimitMs, nodes, system }: RunSpec): RunFacts {
   return { timeLimitMs, hasSpareReplica: system.kind === 'replicated' && nodes.length > 2 };
 }
 
-/** This leaves time for the start and the final phases within five minutes. */
+/** The limit on a load that is extended for hard cases, so that a run fits into five minutes. */
 const maxExtendedLoadMs = 240_000;
 
 /** Returns the longest time for which clients and nemeses may run. */
@@ -138,7 +138,7 @@ export function describeDuration(spec: RunSpec): string {
   return `${spec.timeLimitMs / 1000} s${extension}`;
 }
 
-/** Such as `5 nodes in Docker`. */
+/** Describes the cluster, as in `5 nodes in Docker`. */
 export function describeNodes({ nodes, backend, kubernetes }: RunSpec): string {
   if (backend === 'sim') {
     return plural(nodes.length, 'simulated node');

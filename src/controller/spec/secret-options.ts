@@ -1,6 +1,6 @@
-// Stored specs and commands have `[redacted]` in place of a secret option of the system. Wherever
-// that is given as an option's value, it stands for an environment variable, such as
-// RAFT_CHAOS_OPTION_PASSWORD. A stored run is untrusted, so it cannot choose that variable.
+// Stored specs and commands have `[redacted]` in place of the value of a secret system option. On
+// replay, the value is read from an environment variable, such as RAFT_CHAOS_OPTION_PASSWORD. The
+// variable's name follows from the option's, so an untrusted run cannot read arbitrary variables.
 
 import { UsageError } from '../../base/errors.ts';
 import { isSecretSetting } from '../../base/secrets/names.ts';
@@ -16,7 +16,7 @@ export function variableOfOption(name: string): string {
   return `RAFT_CHAOS_OPTION_${name.replaceAll(/\W|(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase()}`;
 }
 
-/** An option that lists its `values` is a choice, whatever its name. */
+/** Whether an option is declared secret, or looks like a secret and has no fixed `values`. */
 function hasSecretName({ options, secrets = [] }: SystemDefinition, name: string, value: string): boolean {
   const isChoice = options?.[name]?.values !== undefined;
   return isDeclaredSecret(name, secrets) || (!isChoice && isSecretSetting(name, value));
@@ -63,7 +63,9 @@ export function revealOptions(options: SystemOptions): SystemOptions {
   return { ...options, ...Object.fromEntries(names.map((name) => [name, process.env[variableOfOption(name)]!])) };
 }
 
-/** The options of a stored run, without the secrets that are defaults: the system has those. */
+/**
+ * Returns a stored run's options, without redacted defaults, which the system's module supplies.
+ */
 export function storedOptionsOf({ system: { options, overridden } }: RunSpec): SystemOptions {
   const entries = Object.entries(options);
   return Object.fromEntries(entries.filter(([name, value]) => value !== redacted || overridden.includes(name)));

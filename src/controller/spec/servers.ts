@@ -7,9 +7,10 @@ import { hasSimulatedClients } from '../../system/simulated-clients.ts';
 import type { SystemSpec } from './run-spec.ts';
 
 /**
- * Chooses the kind of server for each dependency that a simulation can run on several. `recorded`
- * has those of a run that is being repeated. Throws a UsageError if a dependency refuses the faults
- * or the recorded kind, or if this platform cannot simulate the system.
+ * Chooses a kind of server, such as an installed PostgreSQL, for each dependency that a simulation
+ * can run in several ways. In a replay, `recorded` has the original run's choices. Throws a
+ * UsageError if a dependency refuses the faults or the recorded kind, or if this platform cannot
+ * simulate the system.
  */
 export function chooseServers(
   system: SystemDefinition,

@@ -28,7 +28,7 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
     }
   };
 
-  // The nemeses come first, because a run has a scenario only if they are omitted.
+  // Try omitting the nemeses first, because only then does a scenario supply other defaults.
   for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
     // A flag must stay if an environment variable would take its place.
     if (!process.env[envNameOf(name)]) {
@@ -75,8 +75,9 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
       workload: workload && { ...spec.workload, definition: workloadOf(spec, definitions) },
       userNemeses: definitions.userNemeses,
     };
-    // A command spells out what any scenario but the standard one chose, and so has no scenario. So
-    // does that of a run with only some of its faults, or another machine would inject them all.
+    // A command can imply only the standard scenario, so it must list the faults of any other. It
+    // must also list them if some were unavailable, or another machine would inject those too. Such
+    // a command resolves to a spec without `scenario`.
     const { scenario, unavailableFaults, ...spelledOut } = spec;
     const isSpelledOut = scenario !== fallbackNames.single || (unavailableFaults && spec.nemeses.length > 0);
     return isDeepStrictEqual(resolveSpec(request, spec.seed, unavailableFaults), isSpelledOut ? spelledOut : spec);
@@ -96,7 +97,7 @@ function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean 
     if (value === undefined) {
       return false;
     }
-    // Seeds would make a swarm or a series, and only Docker can keep a cluster.
+    // A configured `seeds` would start several runs, and `keep` does not work in a simulation.
     if (name === 'seeds') {
       return Number(value) !== 1 || spec.backend === 'docker';
     }

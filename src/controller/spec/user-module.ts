@@ -59,8 +59,8 @@ export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof co
 }
 
 export function definitionsOf({ system, workload, userNemeses }: LoadedCode): Definitions {
-  // Omit a built-in system. A stored run looks it up by name, and passing the default system here
-  // could override the right one.
+  // Omit a built-in system, which `systemOf` finds by the name in the run's spec. It may be here
+  // only as the default of `--system`, and must not replace the system that a stored run tested.
   return {
     system: system.module === null ? undefined : system.definition,
     workload: workload?.definition,
@@ -152,9 +152,9 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
 
     const loaded = definition ?? (await loadModule('--nemesis', spec.name));
     const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
-    // One nemesis may be listed several times, with different options. Its earlier entry is
-    // dropped, so that it does not clash with itself. Two inline definitions of one name must still
-    // clash.
+    // One nemesis may be listed several times, with different options. Take it out of the map for
+    // the name check below, so that it does not conflict with itself. A different inline definition
+    // with the same name stays in the map, and is reported.
     if (definition === undefined || seenInline.has(definition)) {
       userNemeses.delete(spec.name);
     } else {
@@ -200,7 +200,8 @@ export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefini
 function resolveImagePaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
 function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
   if (typeof image === 'function') {
-    // The function may compile or download the server, and every node asks for its image.
+    // The function may compile or download the server, which is slow. So call it only once for all
+    // nodes, and suspend the watchdog meanwhile.
     const images = new Map<string, ReturnType<typeof image>>();
     return (options) =>
       getOrCreate(images, JSON.stringify(options), () => {

@@ -1,4 +1,5 @@
-// Refuses the faults that take data from nodes wherever even a correct system could fail them.
+// Validates the faults that erase or damage a node's data. They are refused in any configuration in
+// which even a correct system could fail the test.
 
 import { UsageError } from '../../base/errors.ts';
 import { allowsOneTarget } from '../../nemesis/faults/membership.ts';

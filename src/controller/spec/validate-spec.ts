@@ -104,7 +104,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   }
 }
 
-/** Throws a UsageError unless each nemesis can take part in each case that it names. */
+/** Throws a UsageError if a hard case named by `case=` needs a nemesis that the run lacks. */
 function requireCaseNemeses(schedules: readonly Schedule[], spec: RunSpec): void {
   const paced = schedules.flatMap((schedule, index) =>
     schedule.kind === 'paced' && schedule.cases.length > 0 ? { ...schedule, nemesis: spec.nemeses[index]!.name } : [],

@@ -1,7 +1,7 @@
 // `nodes/<name>/lost-writes.json` lists the writes that power cuts have lost in an invalid run.
 //
-// A file's contents may have secrets that no redaction would recognize, such as one that is split
-// between two writes. So only those of its words are stored that the redacted history has too.
+// The written data may contain secrets that redaction would miss, such as a secret that is split
+// between two writes. So a word of the data is stored only if the redacted history contains it too.
 
 import { join } from 'node:path';
 import * as v from 'valibot';
@@ -15,7 +15,7 @@ import { readLists } from './stored-logs.ts';
 
 const fileName = 'lost-writes.json';
 
-/** A lost write whose times are those of the history. */
+/** A lost write, with its timestamps converted to history time. */
 export interface StoredLostWrite extends Omit<LostWrite, 'data'> {
   readonly node: string;
   /** The words of the data that also occur in the keys and values of clients' writes. */
@@ -41,9 +41,12 @@ const schema = v.array(
 
 type LostWritesByNode = readonly (readonly [node: string, writes: readonly LostWrite[]])[];
 
-/** Call this before the nodes' files are copied, which would count as reading them back. */
+/**
+ * Fetches the writes that each node lost in power cuts. Call this before the nodes' files are
+ * copied, because copying would be mistaken for the node reading them.
+ */
 export function fetchLostWrites({ nodes, power }: Cluster): Promise<LostWritesByNode> {
-  // If an agent is gone, the report only lacks a cause.
+  // Ignore errors, such as a dead agent. The list only helps the report to explain a failure.
   return Promise.all(nodes.map(async (node) => [node, (await power?.lostWrites(node).catch(() => [])) ?? []] as const));
 }
 

@@ -26,7 +26,9 @@ export async function moveRedacted(fromFolder: string, toFolder: string): Promis
   }
 }
 
-/** Chunks end at line breaks, which no secret spans. */
+/**
+ * Yields a file's redacted contents, in chunks that end at line breaks so as to split no secret.
+ */
 async function* redactedChunks(folder: string, path: string): AsyncGenerator<Buffer> {
   let rest = Buffer.alloc(0);
   for await (const chunk of createReadStream(join(folder, path), { highWaterMark: 1 << 20 })) {

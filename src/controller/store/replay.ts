@@ -50,7 +50,7 @@ export function readOriginal(folder: string, { workload }: Definitions = {}): Or
   return { test, results, failure, historySha256, faults: extractFaultPlan(operations) };
 }
 
-/** The failure of a shrunk run is the one that it was shrunk for. */
+/** Returns the failure to reproduce. For a shrunk run, it is the one that shrinking preserved. */
 export function storedFailureOf(run: Pick<StoredRun, 'test' | 'results' | 'operations'>): TargetFailure | null {
   const { options, shrunkFrom } = run.test;
   return targetFailureOf({ ...run, options }, shrunkFrom?.failure.signature);

@@ -35,7 +35,7 @@ const serverErrorsSchema = v.array(
   }),
 );
 
-/** Reads where the nodes of a stored run crashed. For a container, only its output tells. */
+/** Reads the source locations of the nodes' crashes, from `crashes.json` or else their output. */
 export function readCrashOrigins(folder: string): CrashOrigins {
   const logs = readNodeLogs(folder);
   const printedBy = (node: string) => logs.flatMap((log) => (log.node === node ? originsInOutput(log.lines) : []));
@@ -47,7 +47,7 @@ export function readServerErrors(folder: string): ServerErrors {
   return readLists(folder, 'errors.json', serverErrorsSchema);
 }
 
-/** Reads a file of each node. A malformed one is ignored. */
+/** Reads the JSON array in `file` for each node. A missing or malformed file counts as empty. */
 export function readLists<Item>(
   folder: string,
   file: string,

@@ -78,7 +78,7 @@ export interface StoredRunRequest extends Definitions {
 export interface RunProgress {
   readonly phase: Phase;
   readonly detail: string;
-  /** The phase waits for this, such as `n2 to catch up`. Empty if it does not say. */
+  /** What the phase is waiting for, such as `n2 to catch up`. May be empty. */
   readonly waitingFor: string;
   readonly elapsedMs: number;
   readonly counts: OperationCounts;
@@ -86,7 +86,7 @@ export interface RunProgress {
   readonly fault: string;
   /** The message of the most recent client error. Empty if there was none. */
   readonly lastError: string;
-  /** The faults that have ended since the last event. Dense ones all come after the load. */
+  /** The faults that ended since the last update. With `every=dense`, all come at the run's end. */
   readonly episodes: readonly EndedEpisode[];
 }
 
@@ -145,7 +145,7 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
     : await collectNodeFiles(cluster, recorder, collected);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
-  // The engine removes the cluster while this process reads the files.
+  // Stop the cluster and search the collected files in parallel.
   const [searchFailure, stopFailure] = await Promise.all([
     collectFailure === null ? searchNodeFiles(cluster, recorder, collected) : null,
     canKeep ? null : catchError(cluster.stop()),
@@ -154,7 +154,8 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   unsubscribe();
   recorder.close();
 
-  // A run that lacks a feature starts again, which must not hide a cluster that is still there.
+  // The caller retries a run that failed for lack of a feature. A failure to remove the cluster
+  // therefore takes priority, or the retry would hide it.
   const priorityFailure = lacksFeature(recorder, runFailure) ? stopFailure : null;
   const firstFailure =
     [recorder.failure, priorityFailure, runFailure, collectFailure, searchFailure, moveFailure, stopFailure].find(
@@ -200,7 +201,7 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   return teardownFailure === null ? run : addLateFailure(run, asChaosError(teardownFailure, 'removing the cluster'));
 }
 
-/** A start that only showed a feature to be missing has no files worth keeping. */
+/** Whether the cluster failed to start because this machine lacks a feature that a fault needs. */
 function lacksFeature({ operations }: Recorder, failure: unknown): boolean {
   return operations === null && failure instanceof ChaosError && missingFeatureOf(failure) !== null;
 }
@@ -368,7 +369,8 @@ function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environm
   if (system.module === null) {
     return {};
   }
-  // In Docker, variables also describe the machine, so a replay only says which secrets it lacks.
+  // In Docker, store only the names of secret variables (marked `true`). The values of the others
+  // may be specific to this machine.
   const entries = Object.entries(recordedEnvironment()).filter(([, value]) => backend === 'sim' || value === true);
   return { environment: Object.fromEntries(entries) };
 }

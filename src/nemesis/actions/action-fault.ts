@@ -1,5 +1,10 @@
-// Runs one action, alone or with a fault at a breakpoint. `checker/health/actions.ts` reads what
-// this file reports as observed.
+// Runs one of the operator's actions, such as a compaction, in one of three ways:
+//
+// - Without a fault.
+// - As a *rehearsal*, which records the file operations and log lines that the action causes.
+// - With a *strike*: a fault that is injected when a node reaches a breakpoint at such an event.
+//
+// `checker/health/actions.ts` reads the `observed` field of the resulting evidence.
 
 import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
@@ -41,7 +46,7 @@ export type ActionTarget = v.InferOutput<typeof targetSchema>;
 type Strike = v.InferOutput<typeof strikeSchema>;
 
 const minTimeoutMs = 10_000;
-/** How long a rehearsal records before the action, and how long work may follow the response. */
+/** Events are watched for this long before a rehearsed action, and after an action's response. */
 const baselineMs = 400;
 const followUpMs = 700;
 const maxSubjectChars = 50;
@@ -64,7 +69,7 @@ async function runAction({ action, node, role }: ActionTarget, cluster: Cluster)
   return failure?.message ?? null;
 }
 
-/** Resolves to null if the action succeeds. A failure is declined if the module calls it normal. */
+/** Resolves to null on success. `isDeclined` marks a refusal that the system declares normal. */
 export async function callAction(
   action: string,
   node: string,
@@ -129,10 +134,13 @@ async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string 
   return error;
 }
 
-/** A node that misses the breakpoint gets its fault afterwards, as the history announced. */
+/**
+ * Creates a fault that runs the action and interrupts it at a breakpoint. If the node never reaches
+ * the breakpoint, the fault is injected afterwards, because the history already lists it.
+ */
 function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster): Fault {
   const { clock, pauseMethods } = cluster;
-  // The freezer gives up on a thread at a breakpoint, whereas a signal stays pending.
+  // Prefer SIGSTOP, which stays pending while a thread is held. The cgroup freezer would fail.
   const method = pauseMethods.includes('signal') ? 'signal' : pauseMethods[0];
   const inner = { kill, power, pause }[fault].createFault({ nodes: [node], signal: 'kill', method }, cluster);
   const { when, event, nth = 1 } = breakpoint;
@@ -179,7 +187,7 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
 
   const heal = async (name: string): Promise<Evidence> => {
     const healed = await inner.heal(name);
-    // An action dies with its node. Otherwise it must end before the next one begins.
+    // Wait for a running action, so that it cannot overlap the next, unless its node was killed.
     if (response !== undefined || (node === target.node && fault !== 'pause')) {
       return healed;
     }
@@ -198,7 +206,7 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
   };
 }
 
-/** Keeps the call, and the end of its path or log line, which says the most. */
+/** Shortens an event to its first word, such as `rename`, and the end of its path or log line. */
 function abbreviateEvent(event: string): string {
   const [call, ...words] = event.split(' ');
   const subject = words.join(' ');

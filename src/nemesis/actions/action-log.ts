@@ -1,5 +1,5 @@
-// Remembers which of the operator's actions have worked in a run. The closing phase demands no
-// others of the system.
+// Remembers which of the operator's actions have worked in a run. At the end of the run, only these
+// actions are required to work again.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
@@ -11,9 +11,9 @@ export interface ActionCall {
 }
 
 interface ActionLog {
-  /** This has the calls of each action that needs only a node, in the order of their ends. */
+  /** The calls of each single-node action, such as a snapshot, in order of completion. */
   readonly calls: Map<string, ActionCall[]>;
-  /** These two count a success only if the nodes have confirmed that something changed. */
+  /** A membership change or a transfer counts as a success only if the nodes confirmed it. */
   readonly changes: { readonly hasLearners: boolean; readonly hasSucceeded: boolean }[];
   hasTransferred: boolean;
 }

@@ -25,7 +25,7 @@ export const roles = ['leader', 'follower'] as const;
 type Role = (typeof roles)[number];
 
 interface Point {
-  /** The same in every rehearsal, and on every node. */
+  /** Identifies the point across rehearsals and nodes. */
   readonly key: string;
   readonly kind: 'file' | 'log' | 'steady';
   readonly isOnPeer: boolean;
@@ -34,12 +34,12 @@ interface Point {
   readonly nthRange: readonly [number, number];
 }
 
-/** The point of an action that shows no events. The run warns if this is never reached either. */
+/** The fallback if a rehearsal finds no points: stop after one of the next few events. */
 const anyEvent: Point = { key: 'any', kind: 'steady', isOnPeer: false, when: 'after', event: '*', nthRange: [1, 3] };
 
 /** The kinds of points take turns, so that a verbose log does not crowd out the files. */
 const kindTurns: readonly Point['kind'][] = ['file', 'log', 'file', 'steady'];
-/** After so many missed breakpoints in a row, the rehearsal no longer counts as typical. */
+/** After this many missed breakpoints in a row, the action is rehearsed again. */
 const maxMisses = 2;
 /** The number of steady syncs after the response that may still commit the action's work. */
 const lateSyncs = 2;
@@ -65,7 +65,7 @@ export class ActionPoints {
     }
   }
 
-  /** The first recording is that of the action's own node. */
+  /** Derives the points from a rehearsal. The first recording is from the node that ran it. */
   learn(role: Role, recordings: readonly Recording[]): void {
     const points = recordings
       .flatMap((recording, index) => findPoints(recording, index > 0))
@@ -84,7 +84,8 @@ export class ActionPoints {
     random: Random,
     isCrash: boolean,
   ): { readonly breakpoint: Breakpoint; readonly isOnPeer: boolean } | null {
-    // The first crash borrows the points of the other role, because a short run has few turns.
+    // For the first crash, the other role's points will do. A short run may have no time for a
+    // second rehearsal.
     const [borrowed] = this.#turn === 0 ? this.#points.values() : [];
     const points = this.#points.get(role) ?? borrowed;
     if (points === undefined || this.#misses[role] >= maxMisses) {
@@ -92,14 +93,15 @@ export class ActionPoints {
     }
 
     const triesOf = ({ key }: Point): number => this.#tries.get(key) ?? 0;
-    // No point is repeated before the others have had their turn. A steady one stands for many.
+    // Repeat no point before all others have been tried. Steady points are exempt, because each try
+    // picks a random occurrence of the event.
     const minTries = Math.min(...points.filter(({ kind }) => kind !== 'steady').map(triesOf));
     const due = points.filter((point) => point.kind === 'steady' || triesOf(point) === minTries);
     const kinds = kindTurns.filter((kind) => due.some((point) => point.kind === kind));
     const candidates = due.filter(({ kind }) => kind === kinds[this.#turn % kinds.length]);
     const point = random.shuffle(candidates).sort((a, b) => triesOf(a) - triesOf(b))[0]!;
 
-    // A pause does not show whether the node recovers from this point.
+    // Only a crash counts as a try, because a pause does not test recovery from this point.
     if (isCrash) {
       this.#tries.set(point.key, triesOf(point) + 1);
       this.#turn++;
@@ -111,7 +113,10 @@ export class ActionPoints {
 
 const pointsByCluster = new WeakMap<Cluster, Map<string, ActionPoints>>();
 
-/** Faults add to this knowledge, but only the choice of targets reads it. So replays need none. */
+/**
+ * Returns what this run has learned about an action. A replay does not depend on it, because it is
+ * only used to choose targets.
+ */
 export function pointsOf(cluster: Cluster, action: string): ActionPoints {
   const byAction = pointsByCluster.get(cluster) ?? new Map<string, ActionPoints>();
   pointsByCluster.set(cluster, byAction);
@@ -140,14 +145,14 @@ function findPoints({ before, during, after }: Recording, isOnPeer: boolean): re
 
 function countPatterns(events: readonly string[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  // A pattern could keep a part of a secret, which redaction would no longer recognize.
+  // Skip events with secrets. A pattern could keep part of a secret, which redaction would miss.
   for (const pattern of events.filter((event) => redact(event) === event).map(patternOf)) {
     counts.set(pattern, (counts.get(pattern) ?? 0) + 1);
   }
   return counts;
 }
 
-/** Puts stars for words with digits, such as times and IDs, and for the end of a long line. */
+/** Replaces words with digits, such as times and IDs, and the end of a long line with `*`. */
 function patternOf(event: string): string {
   const start = event.length > maxPatternChars ? event.slice(0, maxPatternChars).replace(/\w*$/, '*') : event;
   return start.replace(/[a-z]*\d[\p{L}\d]*|[^ -~]+/giu, '*').replace(/\*([-+:., ]*\*)+/g, '*');
