@@ -50,7 +50,7 @@ describe('simulated code uses no real time, randomness or I/O', () => {
       'a function whose last bit may differ',
       /Math\.(?!(floor|ceil|round|trunc|min|max|abs|sqrt|imul|clz32|random)\b)|\*\*/,
     ],
-    ['a package that has not been looked at', /from '(?!node:|\.{1,2}\/|pure-rand\/|valibot')/],
+    ['a package that has not been looked at', /from '(?!node:|pure-rand\/|valibot')[\w@]/],
     ['an order that depends on the language', /localeCompare|toLocale|Intl\./],
   ];
 

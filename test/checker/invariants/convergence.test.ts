@@ -72,9 +72,9 @@ describe('a history with few successes', () => {
   const failed = (f: string, value: unknown) => call(f, value, value, { type: 'fail' });
 
   it('is unknown, like a run', () => {
-    expect(check(...times(2, write), ...times(100, failed('write', 2))).summary).toContain('only 2 of 102 operations');
+    expect(check(...times(2, write), ...times(100, failed('write', 2))).summary).toContain('Only 2 of 102 operations');
     expect(check(...times(10, write), ...times(100, failed('write', 2))).valid).toBe('unknown');
-    expect(check(...times(100, write), ...times(20, failed('read', null))).summary).toContain('no read ever succeeded');
+    expect(check(...times(100, write), ...times(20, failed('read', null))).summary).toContain('No read ever succeeded');
   });
 
   it('is valid if the failures are results of a working system', () => {
