@@ -52,6 +52,8 @@ my $undo_log = Agent::UndoLog->new;
 my $losses   = Agent::LostWrites->new;
 # The file that the node has synced last, and the time of that sync.
 my ($last_synced_file, $last_sync_time) = ('');
+# All writes since that sync share this hash, in which the next sync stores its time.
+my $next_sync = {};
 # The files that the node has written, by device and inode, each as { handle, path, is_data, writes, syncs }. The handle also works while the node is down.
 my %written_files;
 # The flipped bits, by `BIT OFFSET PATH`.
@@ -153,6 +155,7 @@ sub inject_faults {
   my $finish = sub {
     if ($errno) {
       $counters{failed_since_start}++;
+      $undo_log->mark_sync_failed(join(':', (stat $link)[0, 1]), time) if $is_sync && $link;
       $seccomp->respond($call, $errno);
     }
     else {
@@ -178,12 +181,21 @@ sub record_write {
   my $file = $written_files{ $write->{file} };
   $file->{writes}++ if $write->{has_data};
   $file->{syncs}++  if $write->{is_synced};
-  ($last_synced_file, $last_sync_time) = ($write->{file}, time) if $write->{is_synced};
+  record_sync($write->{file}) if $write->{is_synced};
   # The undo log reads the bytes that a write overwrites.
   $losses->before_own_read($file->{handle}) if $write->{offset} < $write->{size};
   my $other_sync_time = $last_synced_file eq $write->{file} ? undef : $last_sync_time;
-  my @notes = $write->{has_data} ? (time => time, data => data_of($call), other_sync_time => $other_sync_time) : ();
+  my $can_be_lost     = $write->{has_data} && !$write->{is_synced};
+  my @notes           = $can_be_lost ? (time => time, data => data_of($call), other_sync_time => $other_sync_time, next_sync => $next_sync) : ();
   return $undo_log->add($file->{handle}, $write, @notes);
+}
+
+sub record_sync {
+  my ($file) = @_;
+  ($last_synced_file, $last_sync_time) = ($file, time);
+  $next_sync->{time} = $last_sync_time;
+  $next_sync = {};
+  return;
 }
 
 # Syncs a file on behalf of the node, so that the moment of completion is known. Returns the errno, or nothing if the node must make the call itself.
@@ -197,9 +209,13 @@ sub perform_sync {
   return 0 if !$undo_log->is_dirty($file);
   $written_files{$file}{syncs}++;
   sysopen my $handle, $link, O_RDONLY or return;
-  return $! + 0 if make_syscall($name, fileno $handle) != 0;
+  if (make_syscall($name, fileno $handle) != 0) {
+    my $errno = $! + 0;
+    $undo_log->mark_sync_failed($file, time);
+    return $errno;
+  }
   $undo_log->mark_synced($file);
-  ($last_synced_file, $last_sync_time) = ($file, time);
+  record_sync($file);
   return 0;
 }
 

@@ -16,7 +16,7 @@ import {
   type StoredRunRequest,
 } from '../controller/store/stored-run.ts';
 import { digestOf } from '../report/digest.ts';
-import { writeReport } from '../report/write-report.ts';
+import { type Diagnosis, writeReport } from '../report/write-report.ts';
 import { type Context, loggerOf } from './progress.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
 import { errorToJson, exitStatusOf, statusOfError } from './status.ts';
@@ -64,8 +64,8 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
       log: loggerOf(context),
       onProgress: (progress) => context.emit({ type: 'phase', backend, timeLimitMs, runsDirectory, ...progress }),
     });
-    const { run, cause } = await writeRunReport(stored, request);
-    reported = { result: resultOf(run, cause), run };
+    const { run, diagnosis } = await writeRunReport(stored, request);
+    reported = { result: resultOf(run, diagnosis), run };
   } catch (thrown) {
     const error = asChaosError(thrown, 'run');
     const replanned = request.replan?.(error);
@@ -91,13 +91,13 @@ export function failedResult(error: ChaosError, seed: number): RunResult {
 async function writeRunReport(
   stored: StoredRun,
   { compare, discardTraces = false }: ReportedRunRequest,
-): Promise<{ readonly run: StoredRun; readonly cause?: string | undefined }> {
+): Promise<{ readonly run: StoredRun; readonly diagnosis?: Diagnosis }> {
   const difference = stored.failure === null ? (compare?.(stored) ?? null) : null;
   const run = difference === null ? stored : addLateFailure(stored, difference);
 
   try {
     const isValid = run.results.valid === true;
-    return { run, cause: await writeReport(run.folder, run, { discardTraces: discardTraces && isValid }) };
+    return { run, diagnosis: await writeReport(run.folder, run, { discardTraces: discardTraces && isValid }) };
   } catch (error) {
     const failed = addLateFailure(run, asChaosError(error, 'the report'));
     await writeReport(failed.folder, failed).catch(() => undefined);
@@ -106,7 +106,7 @@ async function writeRunReport(
 }
 
 /** Fields that do not apply are absent, not undefined, because callers test for them with `in`. */
-function resultOf(run: StoredRun, cause: string | undefined): CheckedRun {
+function resultOf(run: StoredRun, diagnosis: Diagnosis | undefined): CheckedRun {
   const { folder, historySha256, results, failure, test, detached } = run;
   const { backend, seed, scenario } = test.options;
   return {
@@ -125,6 +125,6 @@ function resultOf(run: StoredRun, cause: string | undefined): CheckedRun {
     digest: digestOf(run),
     ...(failure !== null && { error: errorToJson(failure) }),
     ...(detached.length > 0 && { detached }),
-    ...(cause !== undefined && { cause }),
+    ...diagnosis,
   };
 }

@@ -23,16 +23,19 @@ import { observedRoles, readTraces } from './timeline/node-traces.ts';
  */
 const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFiles.summary];
 
+/** The conclusions that a report adds to a run's results. */
+export interface Diagnosis {
+  /** Describes the step that the report names as the cause, if there is one. */
+  readonly cause?: string;
+  /** The run's findings. If a finding's cause cites a fault, that is the first of its faults. */
+  readonly findings: RunData['results']['findings'];
+}
+
 /**
  * Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true,
- * the node traces are deleted afterwards. Resolves to the step that the report names as the cause
- * of the first finding that has one, if any.
+ * the node traces are deleted afterwards.
  */
-export async function writeReport(
-  folder: string,
-  run: RunData,
-  { discardTraces = false } = {},
-): Promise<string | undefined> {
+export async function writeReport(folder: string, run: RunData, { discardTraces = false } = {}): Promise<Diagnosis> {
   // Write the CI files first, in case the traces cannot be read, and again once the traces have
   // shown the causes.
   writeCiFiles(folder, run, []);
@@ -42,7 +45,11 @@ export async function writeReport(
   const discarded = discardTraces ? allFiles.filter(({ path }) => path.endsWith('/trace.jsonl')) : [];
   const files = allFiles.filter((file) => !discarded.includes(file));
   const input = await readReportInput(folder, run, files);
-  writeCiFiles(folder, run, input.explanations);
+  const findings = run.results.findings.map((finding, index) => {
+    const fault = input.explanations[index]?.fault;
+    return fault === undefined ? finding : { ...finding, faults: [...new Set([fault, ...finding.faults])] };
+  });
+  writeCiFiles(folder, { ...run, results: { ...run.results, findings } }, input.explanations);
   writeRunFile(folder, runFiles.report, renderReport(input));
 
   for (const { path } of discarded) {
@@ -50,7 +57,8 @@ export async function writeReport(
   }
   const index = input.explanations.findIndex(({ cause }) => cause !== null);
   const cause = describeCause(input.explanations[index]);
-  return index > 0 ? `(of the ${run.results.findings[index]?.kind} finding) ${cause}` : cause;
+  const prefix = index > 0 ? `(of the ${findings[index]?.kind} finding) ` : '';
+  return { findings, ...(cause !== undefined && { cause: prefix + cause }) };
 }
 
 function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {

@@ -101,6 +101,8 @@ export interface Explanation {
   readonly steps: readonly ExplanationStep[];
   /** The one of `steps` that caused the anomaly. Null if the traces show none. */
   readonly cause: ExplanationStep | null;
+  /** The index of the fault that the cause cites, such as the power cut after a missing fsync. */
+  readonly fault?: number | undefined;
   /** The number of steps in the same period that the page does not show. */
   readonly omitted: { readonly messages: number; readonly others: number };
 }

@@ -54,6 +54,7 @@ export function reportInput(run: RunData, changes: Partial<ReportInput> = {}): R
       momentsNs: [0],
       radiusNs: { important: null, routine: null },
       tracedUntilNs: null,
+      hasUnreadTraces: false,
       tracesRoles: true,
     },
     output: { lines: [], problems: [] },

@@ -8,14 +8,12 @@ use warnings;
 use Time::HiRes ();
 use Agent::Files qw(pread);
 
-use constant {
-  KEPT_AT_EACH_END => 1000,         # Of the writes that one cut loses in one file, this many of the first and of the last are kept.
-  MAX_DATA_BYTES   => 8_000_000,    # Beyond this total, writes are kept without their data.
-};
+# Beyond this total, writes are kept without their data.
+use constant MAX_DATA_BYTES => 8_000_000;
 
 sub new {
   my ($class) = @_;
-  return bless { writes => [], data_bytes => 0, read_back => {}, watched => {} }, $class;
+  return bless { writes => [], free_bytes => MAX_DATA_BYTES, used_bytes => {}, read_back => {}, watched => {} }, $class;
 }
 
 # Call this just before the rollback, with the logs of Agent::UndoLog.
@@ -26,12 +24,13 @@ sub add_cut {
     my $handle = $log->{handle};
     my $path   = readlink('/proc/self/fd/' . fileno $handle) // next;
     $self->_watch($handle, $path) if $path !~ s/ [(]deleted[)]$//;
-    my @entries = grep { defined $_->{data} } @{ $log->{entries} };
-    splice @entries, KEPT_AT_EACH_END, -(KEPT_AT_EACH_END) if @entries > 2 * KEPT_AT_EACH_END;
-    for my $entry (@entries) {
-      $self->{data_bytes} += length $entry->{data};
-      my $data = $self->{data_bytes} > MAX_DATA_BYTES ? '' : $entry->{data};
-      push @{ $self->{writes} }, [$path, $data, $cut_time, map { $_ // 0 } @{$entry}{qw(time length is_syncing other_sync_time)}];
+    for my $entry (grep { defined $_->{data} } @{ $log->{entries} }) {
+      # A path gets no more bytes than remain free, so that a busy log leaves room for the data files.
+      my $data = ($self->{used_bytes}{$path} // 0) + length $entry->{data} > $self->{free_bytes} ? '' : $entry->{data};
+      $self->{used_bytes}{$path} += length $data;
+      $self->{free_bytes} -= length $data;
+      my @numbers = (@{$entry}{qw(time length is_syncing failed_sync_time other_sync_time)}, $entry->{next_sync}{time});
+      push @{ $self->{writes} }, [$path, $data, $cut_time, map { $_ // 0 } @numbers];
     }
   }
   return;
@@ -43,7 +42,8 @@ sub before_own_read {
   return %{ $self->{watched} } ? $self->_end_watch((stat $handle)[1]) : ();
 }
 
-# Returns each write as `READ_BACK,HEX_PATH,HEX_DATA,CUT_TIME,TIME,LENGTH,IS_SYNCING,OTHER_SYNC_TIME`. READ_BACK is yes, no or unknown.
+# Returns each write as `READ_BACK,HEX_PATH,HEX_DATA,CUT_TIME,TIME,LENGTH,IS_SYNCING,FAILED_SYNC_TIME,OTHER_SYNC_TIME,NEXT_SYNC_TIME`.
+# READ_BACK is yes, no or unknown.
 sub list {
   my ($self) = @_;
   $self->_end_watch($_) for keys %{ $self->{watched} };

@@ -7,6 +7,8 @@ use List::Util qw(min);
 use Agent::Files qw(pread pwrite);
 
 use constant SECTOR_BYTES => 512;
+# Only this many of a file's first and of its last unsynced writes keep their `data` note, which limits the memory use.
+use constant KEPT_AT_EACH_END => 1000;
 
 # `$random` returns numbers from 0 (inclusive) to 1 (exclusive).
 sub new {
@@ -25,6 +27,7 @@ sub add {
   my $old_bytes = $end > $offset ? pread($handle, $offset, $end - $offset) : '';
   my $log = $self->{files}{$file} //= { handle => $handle, entries => [] };
   push @{ $log->{entries} }, { %notes, offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
+  delete $log->{entries}[-1 - KEPT_AT_EACH_END]{data} if @{ $log->{entries} } > 2 * KEPT_AT_EACH_END;
   return;
 }
 
@@ -44,6 +47,15 @@ sub mark_syncing {
   my ($self, $file) = @_;
   my $log = $self->{files}{$file} or return;
   $_->{is_syncing} = 1 for @{ $log->{entries} };
+  return;
+}
+
+sub mark_sync_failed {
+  my ($self, $file, $time) = @_;
+  my $log = $self->{files}{$file} or return;
+  for my $entry (@{ $log->{entries} }) {
+    $entry->{failed_sync_time} //= $time if delete $entry->{is_syncing};
+  }
   return;
 }
 

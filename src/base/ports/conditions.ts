@@ -241,8 +241,12 @@ export interface LostWrite {
   readonly entry?: { readonly directory: string; readonly change: 'creation' | 'rename' } | undefined;
   /** Whether the sync that would have saved the write had begun. */
   readonly isSyncing: boolean;
+  /** The time at which that sync failed, if it did. */
+  readonly failedSyncNs?: number | undefined;
   /** The time of the node's last sync before the write, if that was of another file. */
   readonly otherSyncNs?: number | undefined;
+  /** The time of the node's first sync after the write, if that may have saved a copy of it. */
+  readonly nextSyncNs?: number | undefined;
   /**
    * Whether the node read the file after a power cut, which tells its data from a debug log. Null
    * if that cannot be known.

@@ -31,7 +31,10 @@ export function describeSample({ radiusNs: { important, routine }, momentsNs }: 
   return limits.length === 0 ? '' : `This page has ${limits.join(' and ')} of ${moments}.`;
 }
 
-export function describeTraces({ tracedUntilNs }: DiagramData): string {
+export function describeTraces({ tracedUntilNs, hasUnreadTraces }: DiagramData): string {
+  if (hasUnreadTraces) {
+    return 'The run has traces, but reading them requires the system’s module. To see the messages between nodes, run “raft-chaos report <folder> --system <file>”.';
+  }
   if (tracedUntilNs === 0) {
     return 'The run has no traces, so the steps come from its history, without the messages between nodes.';
   }

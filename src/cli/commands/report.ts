@@ -12,6 +12,7 @@ import {
   writeRunJson,
 } from '../../controller/store/run-folder.ts';
 import { readCrashOrigins, readServerErrors } from '../../controller/store/stored-logs.ts';
+import { hasUnreadTraces } from '../../report/explanation/read-explanation.ts';
 import { writeReport } from '../../report/write-report.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -48,7 +49,13 @@ async function regenerateReport(
     writeRunJson(folder, runFiles.results, results);
   }
 
-  await writeReport(folder, { test, results, operations, observer: system?.observer });
+  const run = { test, results, operations, observer: system?.observer };
+  if (hasUnreadTraces(folder, run)) {
+    terminal.log(
+      "warning: the report leaves out the nodes' traces. To include them, pass the system's module with --system.",
+    );
+  }
+  await writeReport(folder, run);
   const report = join(folder, runFiles.report);
   if (args.json) {
     terminal.printJson({ report, junit: join(folder, runFiles.junit), summary: join(folder, runFiles.summary) });

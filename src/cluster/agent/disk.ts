@@ -62,8 +62,9 @@ function formatRule(diskFault: DiskFault): string {
 /** Parses one lost write in the format of the helper's Perl module Agent::LostWrites. */
 function parseLostWrite(line: string, originMs: number): LostWrite {
   const [readBack, path = '', data = '', ...numbers] = line.split(',');
-  const [cutS = 0, timeS = 0, bytes = 0, isSyncing = 0, otherSyncS = 0] = numbers.map(Number);
+  const [cutS = 0, timeS = 0, bytes = 0, isSyncing = 0, ...syncTimesS] = numbers.map(Number);
   const toNs = (unixS: number): number => Math.round((unixS * 1e3 - originMs) * 1e6);
+  const [failedSyncNs, otherSyncNs, nextSyncNs] = syncTimesS.map((unixS) => (unixS === 0 ? undefined : toNs(unixS)));
   return {
     path: Buffer.from(path, 'hex').toString(),
     timeNs: toNs(timeS),
@@ -71,7 +72,9 @@ function parseLostWrite(line: string, originMs: number): LostWrite {
     bytes,
     data: Buffer.from(data, 'hex').toString('latin1'),
     isSyncing: isSyncing === 1,
-    otherSyncNs: otherSyncS === 0 ? undefined : toNs(otherSyncS),
+    failedSyncNs,
+    otherSyncNs,
+    nextSyncNs,
     isReadBack: readBack === 'unknown' ? null : readBack === 'yes',
   };
 }

@@ -20,6 +20,8 @@ export interface StoredLostWrite extends Omit<LostWrite, 'data'> {
   readonly node: string;
   /** The words of the data that also occur in the keys and values of clients' writes. */
   readonly words: readonly string[];
+  /** How many different numbers the data has, including those that are not in `words`. */
+  readonly numberCount: number;
   /** Whether all the data was searched, and is text. */
   readonly isText: boolean;
 }
@@ -33,8 +35,11 @@ const schema = v.array(
     entry: v.optional(v.object({ directory: v.string(), change: v.picklist(['creation', 'rename']) })),
     isSyncing: v.boolean(),
     otherSyncNs: v.optional(v.number()),
+    nextSyncNs: v.optional(v.number()),
+    failedSyncNs: v.optional(v.number()),
     isReadBack: v.nullable(v.boolean()),
     words: v.array(v.string()),
+    numberCount: v.number(),
     isText: v.boolean(),
   }),
 );
@@ -58,15 +63,19 @@ export function storeLostWrites(
 ): void {
   const traits = traitsOf(redactedHistory);
   const updates = redactedHistory.filter((operation) => operation.process !== 'nemesis' && !traits.isRead(operation));
+  const toHistoryTime = (timeNs: number | undefined) => (timeNs === undefined ? undefined : timeNs - originNs);
   let known: ReadonlySet<string> | undefined;
 
   for (const [node, writes] of lost.filter(([, { length }]) => length > 0)) {
     known ??= new Set(updates.flatMap(({ key, value }) => wordsIn([key, value])));
-    const stored = writes.map(({ data, timeNs, cutNs, otherSyncNs, ...write }) => ({
+    const stored = writes.map(({ data, timeNs, cutNs, otherSyncNs, nextSyncNs, failedSyncNs, ...write }) => ({
       ...redactData(write),
       timeNs: timeNs - originNs,
       cutNs: cutNs - originNs,
-      otherSyncNs: otherSyncNs === undefined ? undefined : otherSyncNs - originNs,
+      otherSyncNs: toHistoryTime(otherSyncNs),
+      nextSyncNs: toHistoryTime(nextSyncNs),
+      failedSyncNs: toHistoryTime(failedSyncNs),
+      numberCount: new Set(wordsIn(data).filter(isNumber)).size,
       words: [...new Set(wordsIn(data))].filter((word) => known?.has(word)),
       isText: data.length === write.bytes && /^[\s -~]*$/.test(data),
     }));
@@ -88,4 +97,8 @@ export function wordsIn(value: unknown): string[] {
     return Object.values(value).flatMap(wordsIn);
   }
   return String(value ?? '').match(/[a-z\d]+/gi) ?? [];
+}
+
+export function isNumber(word: string): boolean {
+  return /^\d+$/.test(word);
 }

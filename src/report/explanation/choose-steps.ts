@@ -77,11 +77,8 @@ export function withMissingSync(
   // Insert the cause directly after the power cut. A simulated restart can have the same timestamp,
   // and must come after the cause.
   steps.splice(cut === undefined ? 0 : allSteps.indexOf(cut) + 1, 0, ...(traced ? [cause] : [write, cause]));
-  return selectSteps(
-    steps.sort((a, b) => a.timeNs - b.timeNs),
-    focus,
-    cause,
-  );
+  steps.sort((a, b) => a.timeNs - b.timeNs);
+  return { ...selectSteps(steps, focus, cause), fault: cut?.fault };
 }
 
 function selectSteps(

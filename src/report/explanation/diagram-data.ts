@@ -24,6 +24,8 @@ export interface RunSteps {
    * the run has no traces.
    */
   readonly tracedUntilNs: number | null;
+  /** Whether the run has traces that cannot be read without the system's module. */
+  readonly hasUnreadTraces: boolean;
   /**
    * Whether the traces report elections. If so, the important steps explain the run, and routine
    * steps are hidden at first.

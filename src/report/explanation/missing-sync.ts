@@ -13,7 +13,7 @@ import { plural } from '../../base/format.ts';
 import { familyOf } from '../../checker/findings.ts';
 import { type Anomaly, formatList } from '../../checker/verdict.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { type StoredLostWrite, wordsIn } from '../../controller/store/lost-writes.ts';
+import { isNumber, type StoredLostWrite, wordsIn } from '../../controller/store/lost-writes.ts';
 import { nodeOf, type Pair, writtenValue } from '../../history/operation.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import { formatTime, previewValue } from '../format.ts';
@@ -56,6 +56,8 @@ const dockerToleranceNs = 2e6;
  * the power cut.
  */
 const maxUncited = 200;
+/** Numbers with fewer digits than this in total often occur in unrelated data. */
+const minDistinctiveDigits = 6;
 
 const startOf = ({ invocation }: Pair): number => invocation.time ?? 0;
 const endOf = ({ completion }: Pair): number => completion?.time ?? Number.POSITIVE_INFINITY;
@@ -185,17 +187,24 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
   return related
     .filter((write) => isResponsible(write) && !wasGoneBefore(write, operation, evidence))
     .map((write) => {
-      const { node, isReadBack, entry, otherSyncNs = Number.NEGATIVE_INFINITY } = write;
+      const { node, isReadBack, entry, otherSyncNs = -Infinity, nextSyncNs = Infinity } = write;
+      const isRecognized = hasValue(write) && hasKey(write) && !mayMatchByChance(write, [...words, ...keyWords]);
+      const mayHaveCopy = otherSyncNs >= startOf(operation) || nextSyncNs <= endOf(operation) + toleranceNs;
       const doubts = [
-        !(hasValue(write) && hasKey(write)) && 'this write belongs to that operation',
+        !isRecognized && 'this write belongs to that operation',
         !isInTime(write) && 'the value had been written before',
         !isProvenLost(operation, focus) && 'this loss led to the anomaly',
         isReadBack === null && `${node} reads that file when it starts`,
-        entry === undefined && otherSyncNs >= startOf(operation) && `another file that ${node} synced has a copy`,
+        entry === undefined && mayHaveCopy && `other data that ${node} synced has a copy`,
         !isDatabase(node) && unaffected.length > 0 && `${formatList(unaffected)} had a copy`,
       ].filter((doubt) => doubt !== false);
       return { operation, write, hasValue: hasValue(write), doubts, others: losers.filter((other) => other !== node) };
     });
+}
+
+/** Whether the words are only short numbers, and the write has other numbers too. */
+function mayMatchByChance({ numberCount }: StoredLostWrite, words: readonly string[]): boolean {
+  return words.every(isNumber) && words.join('').length < minDistinctiveDigits && numberCount > new Set(words).size;
 }
 
 /** Returns the words by which the data of an operation is recognized in a file. */
@@ -233,9 +242,8 @@ function wasGoneBefore({ node, cutNs }: StoredLostWrite, operation: Pair, { focu
 
 function describe({ operation, write, hasValue, doubts, others }: Suspect): string {
   const { invocation, completion } = operation;
-  const { node, path, entry, isSyncing } = write;
-  const missing = entry === undefined ? 'missing fsync' : 'missing fsync of a directory';
-  const mistake = isSyncing ? 'response before the end of fsync' : missing;
+  const { node, path, entry } = write;
+  const { mistake, unsynced } = describeSync(write, endOf(operation));
   const title = doubts.length === 0 ? `A ${mistake}` : `Possibly a ${mistake}`;
 
   const hasResult = invocation.value == null && completion?.value != null;
@@ -243,14 +251,29 @@ function describe({ operation, write, hasValue, doubts, others }: Suspect): stri
   const acknowledged = `${nodeOf(operation) ?? 'a node'} acknowledged client ${invocation.process}'s “${formatRequest(invocation)}”${result} at ${formatTime(endOf(operation))}`;
   const size = plural(write.bytes, 'byte');
   const written = `${node} wrote ${hasValue ? `it (${size})` : size} to ${path} at ${formatTime(write.timeNs)}`;
-  const target = entry === undefined ? 'the file' : `the directory ${entry.directory}`;
-  const unsynced = `${isSyncing ? 'was still syncing' : 'had not synced'} ${target}`;
   const loss = entry === undefined ? 'lost that write' : `undid the file's ${entry.change}`;
 
   return [
     `${title}: ${acknowledged}`,
-    `${written}, but ${unsynced} when the power cut at ${formatTime(write.cutNs)} ${loss}`,
+    `${written}, but ${unsynced} the power cut at ${formatTime(write.cutNs)} ${loss}`,
     ...(others.length > 0 ? [`${formatList(others)} lost such a write too`] : []),
     ...(doubts.length > 0 ? [`The run does not show whether ${doubts.join(', or whether ')}`] : []),
   ].join('. ');
+}
+
+/** Names the mistake, and describes the state of the sync in a clause that leads to the cut. */
+function describeSync({ entry, isSyncing, failedSyncNs }: StoredLostWrite, acknowledgedNs: number) {
+  const target = entry === undefined ? 'the file' : `the directory ${entry.directory}`;
+  const earlyResponse = 'response before the end of fsync';
+  if (failedSyncNs !== undefined) {
+    return {
+      mistake: failedSyncNs <= acknowledgedNs ? 'response despite a failed fsync' : earlyResponse,
+      unsynced: `its sync of ${target} failed at ${formatTime(failedSyncNs)}, and`,
+    };
+  }
+  if (isSyncing) {
+    return { mistake: earlyResponse, unsynced: `was still syncing ${target} when` };
+  }
+  const mistake = entry === undefined ? 'missing fsync' : 'missing fsync of a directory';
+  return { mistake, unsynced: `had not synced ${target} when` };
 }

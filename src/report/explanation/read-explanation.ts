@@ -107,8 +107,14 @@ export async function readDiagram(
   const sample = sampler.finish(explanationBytes);
   return {
     explanations,
-    runSteps: { ...sample, tracesRoles, tracedUntilNs },
+    runSteps: { ...sample, tracesRoles, tracedUntilNs, hasUnreadTraces: usesTraces && hasUnreadTraces(folder, run) },
   };
+}
+
+/** Whether the nodes have written traces, but no observer that interprets them is loaded. */
+export function hasUnreadTraces(folder: string, { test: { options }, observer }: RunData): boolean {
+  const traceOf = traceFilesIn(folder);
+  return traceObserverOf(options, observer) === undefined && options.nodes.some((node) => traceOf(node) !== null);
 }
 
 /**

@@ -62,7 +62,13 @@ export function repeatedIdStep(
   if (restarts.length === 0 || !repeatsItself || !needsRestart) {
     return null;
   }
-  const text = describeRepeat(original, repeat, restarts);
+  const clockFault = noticedFaults(history).find(
+    (fault) =>
+      fault.startTime < repeat.endNs &&
+      original.beginNs < (fault.endTime ?? Infinity) &&
+      nodesWith(fault, 'skewed').some((skewed) => [node, original.node, ...dependencies].includes(skewed)),
+  );
+  const text = describeRepeat(original, repeat, restarts, clockFault?.number);
   const { beginNs, nodes } = restarts[0]!;
   const timeNs = Math.max(beginNs, original.endNs);
   return { timeNs, kind: 'event', nodes, text, priority: 1, isCited: true, isViolation: true };
@@ -105,12 +111,20 @@ function restartsOf(history: readonly Operation[]): Restart[] {
   return [...faults, ...crashes, ...finalRestarts];
 }
 
-function describeRepeat(original: Request, { node, completion, endNs }: Request, restarts: readonly Restart[]): string {
+function describeRepeat(
+  original: Request,
+  { node, completion, endNs }: Request,
+  restarts: readonly Restart[],
+  clockFault: number | undefined,
+): string {
   const restarted = formatList([...new Set(restarts.flatMap(({ nodes }) => nodes))]);
   const reasons = restarts.map(({ reason }) => reason).join('; ');
+  const loss = `record of used ids does not survive the restart of ${restarted} (${reasons})`;
   return [
     `${original.node} returns id ${displayValue(completion.value)} at ${formatElapsed(original.endNs)}, and ${node} returns it again at ${formatElapsed(endNs)}, as its first id after a restart`,
     'No id repeats without a restart in between',
-    `The record of used ids does not survive the restart of ${restarted} (${reasons})`,
+    clockFault === undefined
+      ? `The ${loss}`
+      : `Possibly the ${loss}, or the ids depend on a clock that fault F${clockFault} changed`,
   ].join('. ');
 }

@@ -180,7 +180,7 @@ export class DiskScheduler {
 
     const applyEffect = (): Outcome<T> => {
       const outcome = runOperation(operation, decision.error ?? error);
-      this.recorder?.endCall(operation);
+      this.recorder?.endCall(operation, outcome.ok);
       if (outcome.ok) {
         return outcome;
       }

@@ -8,7 +8,19 @@ import { type LostWrite, maxLostDataBytes } from '../../base/ports/conditions.ts
 import { type DiskOperation, isSync } from './file-calls.ts';
 import { type FileChange, find, type Inode, type StoredDirectory, StoredFile } from './file-tree.ts';
 
+interface CompletedSync {
+  readonly path: string;
+  readonly timeNs: number;
+}
+
 interface Write extends Pick<LostWrite, 'timeNs' | 'bytes' | 'data' | 'otherSyncNs'> {
+  /** The position of `data` in the file. */
+  readonly position: number;
+  /** The file's `changeCount` just after the write. */
+  readonly changeCount: number;
+  /** All writes between two syncs share this object, which the second sync fills in. */
+  readonly next: { sync?: CompletedSync };
+  failedSyncNs?: number;
   isLost: boolean;
 }
 
@@ -19,11 +31,15 @@ interface WrittenFile {
   namedNs: number;
   isRenamed: boolean;
   isSynced: boolean;
-  readonly writes: Write[];
+  /** This many of the file's changes were covered by a sync, whether or not it succeeded. */
+  flushedCount: number;
+  writes: Write[];
 }
 
-/** At most this many of a file's latest writes are remembered. */
-const maxWritesPerFile = 10_000;
+/** The recent writes may take this much memory, and the lost ones half as much. */
+const maxRecordedBytes = 16e6;
+/** Estimates the memory that the record of a write takes. */
+const costOf = ({ data }: Pick<LostWrite, 'data'>): number => data.length + 200;
 
 const latin1 = new TextDecoder('latin1');
 
@@ -31,16 +47,52 @@ const segmentsOf = (path: string): string[] => path.split('/').filter(Boolean);
 const normalize = (path: string): string => `/${segmentsOf(path).join('/')}`;
 const parentOf = (path: string): string => `/${segmentsOf(path).slice(0, -1).join('/')}`;
 
+/**
+ * Returns as many of the first writes of each path as fit in half of `maxRecordedBytes`. The paths
+ * get equal shares, so that a busy log does not displace the writes to a data file.
+ */
+function selectWithinBudget<T extends Pick<LostWrite, 'data'>>(writesByPath: readonly (readonly T[])[]): Set<T> {
+  const ranked = writesByPath.flatMap((writes) => {
+    let pathBytes = 0;
+    return writes.map((write) => {
+      pathBytes += costOf(write);
+      return { write, pathBytes };
+    });
+  });
+
+  const selected = new Set<T>();
+  let totalBytes = 0;
+  for (const { write } of ranked.sort((a, b) => a.pathBytes - b.pathBytes)) {
+    totalBytes += costOf(write);
+    if (totalBytes > maxRecordedBytes / 2) {
+      break;
+    }
+    selected.add(write);
+  }
+  return selected;
+}
+
+function append<T>(lists: Map<string, T[]>, path: string, item: T): void {
+  const list = lists.get(path) ?? [];
+  list.push(item);
+  lists.set(path, list);
+}
+
 export class LossRecorder {
   readonly #root: StoredDirectory;
   readonly #nowNs: () => number;
-  #files: WrittenFile[] = [];
+  /** The files that have had each path, oldest first. */
+  readonly #files = new Map<string, WrittenFile[]>();
+  #recordedBytes = 0;
   #filesByInode = new WeakMap<Inode, WrittenFile>();
   readonly #writesByChange = new WeakMap<FileChange, Write>();
-  /** The start time of each sync that is in progress. */
-  readonly #pendingSyncs = new Map<DiskOperation, number>();
-  #lastSync: { readonly path: string; readonly timeNs: number } | undefined;
-  readonly #lost: Omit<LostWrite, 'isReadBack'>[] = [];
+  /** The syncs in progress, each with the number of changes that it covers. */
+  readonly #pendingSyncs = new Map<DiskOperation, { startNs: number; changeCount: number }>();
+  /** The failed syncs of each directory since its last successful one. */
+  readonly #failedSyncs = new Map<string, { startNs: number; endNs: number }[]>();
+  #lastSync: CompletedSync | undefined;
+  #next: Write['next'] = {};
+  readonly #lost = new Map<string, Omit<LostWrite, 'isReadBack'>[]>();
   /**
    * For each path that has lost a write, whether the program has tried to read it since. Null if
    * that is uncertain, because the program only looked for the file and did not find it.
@@ -53,49 +105,52 @@ export class LossRecorder {
   }
 
   lostWrites(): LostWrite[] {
-    return this.#lost.map((write) => ({ ...write, isReadBack: this.#readBack.get(write.path) ?? null }));
+    return [...this.#lost.values()]
+      .flat()
+      .map((write) => ({ ...write, isReadBack: this.#readBack.get(write.path) ?? null }));
   }
 
   addWrite(inode: StoredFile, path: string, change: FileChange & { kind: 'write' }): void {
     const timeNs = this.#nowNs();
     let file = this.#filesByInode.get(inode);
     if (file === undefined) {
-      file = { path: normalize(path), namedNs: timeNs, isRenamed: false, isSynced: false, writes: [] };
+      file = { path: normalize(path), namedNs: timeNs, isRenamed: false, isSynced: false, flushedCount: 0, writes: [] };
       this.#filesByInode.set(inode, file);
-      this.#files.push(file);
+      append(this.#files, file.path, file);
     }
 
     const data = latin1.decode(change.bytes.subarray(-maxLostDataBytes));
     const otherSyncNs = this.#lastSync?.path === file.path ? undefined : this.#lastSync?.timeNs;
-    const write = { timeNs, bytes: change.bytes.length, data, otherSyncNs, isLost: false };
+    const bytes = change.bytes.length;
+    const position = change.position + bytes - data.length;
+    const { changeCount } = inode;
+    const write = { timeNs, bytes, data, otherSyncNs, position, changeCount, next: this.#next, isLost: false };
     this.#writesByChange.set(change, write);
     file.isSynced = false;
-    if (file.writes.push(write) > maxWritesPerFile) {
-      file.writes.shift();
+    file.writes.push(write);
+    this.#recordedBytes += costOf(write);
+    if (this.#recordedBytes > maxRecordedBytes) {
+      this.#forgetOldWrites();
     }
   }
 
   beginCall(operation: DiskOperation): void {
     if (isSync(operation.kind)) {
-      this.#pendingSyncs.set(operation, this.#nowNs());
+      const changeCount = this.#inodeAt(operation.path)?.changeCount ?? 0;
+      this.#pendingSyncs.set(operation, { startNs: this.#nowNs(), changeCount });
     }
   }
 
   /** Notes the effect of a call, which may have failed. */
-  endCall(operation: DiskOperation): void {
+  endCall(operation: DiskOperation, isOk: boolean): void {
     const { kind, newPath } = operation;
     const path = normalize(operation.path);
     const inode = this.#inodeAt(path);
-    this.#pendingSyncs.delete(operation);
 
-    if (kind === 'fdatasync') {
-      const file = inode && this.#filesByInode.get(inode);
-      if (file !== undefined) {
-        this.#lastSync = { path, timeNs: this.#nowNs() };
-        file.isSynced = inode?.isClean === true;
-      }
+    if (isSync(kind)) {
+      this.#endSync(operation, path, inode, isOk);
     } else if (kind === 'remove' && inode === undefined) {
-      this.#files = this.#files.filter((file) => file.path !== path);
+      this.#files.delete(path);
     } else if (newPath !== undefined && inode === undefined) {
       this.#rename(path, normalize(newPath));
     } else {
@@ -113,19 +168,98 @@ export class LossRecorder {
    * not blamed for them. Wiping a disk removes files without any call that `endCall` would see.
    */
   beginCut(): void {
-    this.#files = this.#files.filter(({ path }) => this.#inodeAt(path) !== undefined);
+    for (const [path, files] of this.#files) {
+      if (this.#inodeAt(path) === undefined) {
+        this.#files.delete(path);
+      }
+      // A write whose sync failed is only in the cache, unless the program has overwritten it.
+      for (const write of files.at(-1)!.writes) {
+        write.isLost = write.failedSyncNs !== undefined && this.#isReadable(path, write);
+      }
+    }
   }
 
   endCut(lostChanges: readonly FileChange[]): void {
+    const files = [...this.#files.values()].flat();
+    // After a failed sync, the program may have written and synced the same data again.
+    for (const { path, writes } of files) {
+      for (const write of writes) {
+        write.isLost &&= !this.#isReadable(path, write);
+      }
+    }
     for (const write of lostChanges.flatMap((change) => this.#writesByChange.get(change) ?? [])) {
       write.isLost = true;
     }
-    for (const file of this.#files) {
+    for (const file of files) {
       this.#recordLoss(file);
     }
-    this.#files = [];
+
+    // The earliest losses are kept, because a report explains the first anomaly.
+    const kept = selectWithinBudget([...this.#lost.values()]);
+    for (const [path, writes] of this.#lost) {
+      this.#lost.set(
+        path,
+        writes.filter((write) => kept.has(write)),
+      );
+    }
+    this.#files.clear();
+    this.#failedSyncs.clear();
+    this.#recordedBytes = 0;
     this.#filesByInode = new WeakMap();
     this.abortCalls();
+  }
+
+  #endSync(operation: DiskOperation, path: string, inode: Inode | undefined, isOk: boolean): void {
+    const { startNs, changeCount } = this.#pendingSyncs.get(operation) ?? { startNs: 0, changeCount: 0 };
+    this.#pendingSyncs.delete(operation);
+    const timeNs = this.#nowNs();
+    if (!(inode instanceof StoredFile)) {
+      if (isOk) {
+        this.#failedSyncs.delete(path);
+      } else {
+        append(this.#failedSyncs, path, { startNs, endNs: timeNs });
+      }
+      return;
+    }
+
+    const file = this.#filesByInode.get(inode);
+    // A write with O_SYNC counts as a sync, but has no effect if it fails.
+    const isWrite = operation.byteCount > 0;
+    if (file === undefined || (isWrite && !isOk)) {
+      return;
+    }
+    if (isOk) {
+      this.#lastSync = { path, timeNs };
+      this.#next.sync = this.#lastSync;
+      this.#next = {};
+      file.isSynced = inode.isClean;
+    } else {
+      const firstUnsynced = file.writes.findLastIndex((write) => write.changeCount <= file.flushedCount) + 1;
+      for (const write of file.writes.slice(firstUnsynced).filter((each) => each.changeCount <= changeCount)) {
+        write.failedSyncNs = timeNs;
+      }
+    }
+    file.flushedCount = Math.max(file.flushedCount, isWrite ? inode.changeCount : changeCount);
+  }
+
+  #forgetOldWrites(): void {
+    const latestFirst = [...this.#files.values()].map((files) => files.flatMap(({ writes }) => writes).reverse());
+    const kept = selectWithinBudget(latestFirst);
+    for (const [path, files] of this.#files) {
+      for (const file of files) {
+        file.writes = file.writes.filter((write) => kept.has(write));
+      }
+      this.#files.set(
+        path,
+        files.filter((file) => file.writes.length > 0 || file === files.at(-1)),
+      );
+    }
+    this.#recordedBytes = maxRecordedBytes / 2;
+  }
+
+  #isReadable(path: string, { position, data }: Write): boolean {
+    const inode = this.#inodeAt(path);
+    return inode instanceof StoredFile && latin1.decode(inode.content(position, position + data.length)) === data;
   }
 
   #recordLoss(file: WrittenFile): void {
@@ -140,16 +274,27 @@ export class LossRecorder {
       return;
     }
 
-    for (const { isLost, ...write } of file.writes.filter((each) => each.isLost || survivor !== file)) {
-      const entry = isNameLost && !isLost ? this.#lostEntry(file) : undefined;
-      const isSyncing = [...this.#pendingSyncs].some(
-        ([sync, startNs]) => normalize(sync.path) === (entry?.directory ?? path) && startNs >= write.timeNs,
-      );
-      this.#lost.push({ ...write, path, cutNs: this.#nowNs(), isSyncing, entry });
+    for (const write of file.writes.filter((each) => each.isLost || survivor !== file)) {
+      const entry = isNameLost && !write.isLost ? this.#lostEntry(file) : undefined;
+      append(this.#lost, path, this.#toLostWrite(write, path, entry));
       if (!this.#readBack.has(path)) {
         this.#readBack.set(path, false);
       }
     }
+  }
+
+  #toLostWrite(write: Write, path: string, entry: LostWrite['entry']): Omit<LostWrite, 'isReadBack'> {
+    const { timeNs, bytes, data, otherSyncNs, next } = write;
+    const isSyncing = [...this.#pendingSyncs].some(
+      ([sync, { startNs }]) => normalize(sync.path) === (entry?.directory ?? path) && startNs >= timeNs,
+    );
+    const failedSyncNs =
+      entry === undefined
+        ? write.failedSyncNs
+        : this.#failedSyncs.get(entry.directory)?.find(({ startNs }) => startNs >= timeNs)?.endNs;
+    // The same file can have a copy only if the program wrote the data again after a failed sync.
+    const nextSyncNs = next.sync?.path === path && failedSyncNs === undefined ? undefined : next.sync?.timeNs;
+    return { path, timeNs, cutNs: this.#nowNs(), bytes, data, entry, isSyncing, failedSyncNs, otherSyncNs, nextSyncNs };
   }
 
   /**
@@ -165,11 +310,14 @@ export class LossRecorder {
   }
 
   #rename(from: string, to: string): void {
-    const prefix = `${from}/`;
-    for (const file of this.#files.filter(({ path }) => path === from || path.startsWith(prefix))) {
+    const isFile = this.#inodeAt(to) instanceof StoredFile;
+    const paths = isFile ? [from] : [...this.#files.keys()].filter((path) => path.startsWith(`${from}/`));
+    for (const file of paths.flatMap((path) => this.#files.get(path) ?? [])) {
+      this.#files.delete(file.path);
       file.path = to + file.path.slice(from.length);
       file.namedNs = this.#nowNs();
       file.isRenamed = true;
+      append(this.#files, file.path, file);
     }
   }
 

@@ -2,6 +2,7 @@ use strict;
 use warnings;
 use Test::More;
 use Agent::Files qw(pwrite);
+use Agent::LostWrites;
 use Agent::UndoLog;
 use TestFile qw(content_of file_with);
 
@@ -86,6 +87,28 @@ subtest 'after random operations, the file differs from its last synced state on
     ok length $content >= length $durable && substr($difference, 0, $first_offset) !~ /[^\0]/, "seed $seed, torn";
   }
   cmp_ok $torn_total, '>', 10;
+};
+
+subtest 'a failed sync is no longer in progress, and does not concern later writes' => sub {
+  my ($log, $file) = (Agent::UndoLog->new, file_with(''));
+  logged_write($log, $file, 0, 'one');
+  $log->mark_syncing(fileno $file);
+  logged_write($log, $file, 3, 'two');
+  $log->mark_sync_failed(fileno $file, 5);
+  is_deeply [map { [@{$_}{qw(is_syncing failed_sync_time)}] } map { @{ $_->{entries} } } $log->logs], [[undef, 5], [undef, undef]];
+};
+
+subtest 'a busy file keeps a limited amount of data, and leaves room for another file' => sub {
+  my $losses = Agent::LostWrites->new;
+  my @files  = (file_with(''), file_with(''));
+  for my $file (@files) {
+    my $log = Agent::UndoLog->new;
+    $log->add($file, { file => 1, offset => 0, length => 4096, size => 0 }, data => 'a' x 4096) for 1 .. 3000;
+    is scalar(grep { $_->{data} } map { @{ $_->{entries} } } $log->logs), 2000;
+    $losses->add_cut(1, $log->logs);
+    $losses->finish_cut;
+  }
+  cmp_ok length(($losses->list)[2000]), '>', 4096;
 };
 
 done_testing;

@@ -50,6 +50,12 @@ describe('the cause of a repeated id', () => {
 
   it.each<[string, string, ChaosOptions, RegExp]>([
     ['the final restart', '++count', { nemesis: 'none', finalRestart: 'all' }, /restart of n1.*final restart/],
+    [
+      'a clock fault too',
+      '++count',
+      { nemesis: `${nemesis},clock:nodes=n1:at=0.5:for=2` },
+      /Possibly .* clock that fault F1/,
+    ],
     ['a rolling restart', '++count', { nemesis: 'restart:at=1' }, /restart of n1.*F1, restart/],
     ['the restart of a shared counter', 'ask()', { nemesis: 'kill:nodes=store:at=2:for=0.2', nodes: 2 }, /of store \(/],
   ])('may be %s', slow, async (_, expression, options, cause) => {

@@ -11,7 +11,10 @@ describe.skipIf(!(await needsDocker()))('a power cut in Docker', { timeout: 240_
 
   it.each([
     ['first-sync-only', earlyCut, /^A missing fsync: .* to \/data\/db /],
-    ['unsynced-contents', cut, /^A missing fsync: .* to \/data\/db /],
+    ['unread-wal', cut, /^Possibly a missing fsync: .* synced has a copy/],
+    ['ignored-error', 'power:at=1:for=1,disk:fault=eio:at=0:for=1.5', /^A response despite a failed fsync: /],
+    // The file has all ids, so one of them may match by chance.
+    ['unsynced-contents', cut, /^Possibly a missing fsync: .* to \/data\/db /],
     ['unawaited-sync', `${cut},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: .* to \/data\/db /],
   ])('shows the mistake %s', async (style, nemesis, expected) => {
     expect((await explain(style, nemesis)).cause).toMatch(expected);

@@ -8,25 +8,25 @@ import { earlyCut, explainCarelessRun } from './careless-run.ts';
 describe('the evidence for a missing sync', () => {
   const lostWrite: StoredLostWrite = {
     ...{ node: 'n1', path: '/data/db', timeNs: 1.5e9, cutNs: 5e9, bytes: 9 },
-    ...{ words: ['k', '7'], isText: true, isSyncing: false, isReadBack: true },
+    ...{ words: ['k', '7'], numberCount: 1, isText: true, isSyncing: false, isReadBack: true },
   };
 
   /** n1 adds 7 from 1 to 2 s. A read returns `firstRead` at 4 s, and another nothing at 7 s. */
-  function causeOf(changes: Partial<StoredLostWrite>[], { nodes = ['n1'], firstRead = [7] } = {}) {
+  function causeOf(changes: Partial<StoredLostWrite>[], { nodes = ['n1'], firstRead = [7], key = 'k' } = {}) {
     const calls = [
       ['add', 1, 7],
       ['read', 3, firstRead],
       ['read', 6, []],
     ] as const;
     const history = calls.flatMap(([f, second, value], at): Operation[] => {
-      const call = { process: 0, node: 'n1', f, key: 'k', value };
+      const call = { process: 0, node: 'n1', f, key, value };
       return [
         { ...call, index: 2 * at, type: 'invoke', time: second * 1e9 },
         { ...call, index: 2 * at + 1, type: 'ok', time: (second + 1) * 1e9 },
       ];
     });
     const pairs = pairOperations(history);
-    const anomaly = { kind: 'lost', sentence: '', operations: [0, 1, 3, 5], details: { element: 7, key: 'k' } };
+    const anomaly = { kind: 'lost', sentence: '', operations: [0, 1, 3, 5], details: { element: 7, key } };
     const focus = chooseFocus(anomaly, history, pairs);
     const lost = changes.map((change) => ({ ...lostWrite, ...change }));
     return findMissingSync(lost, { focus, pairs, spec: { nodes, backend: 'sim' } })?.cause.text;
@@ -42,6 +42,8 @@ describe('the evidence for a missing sync', () => {
         { nodes },
       ),
     ],
+    ['another file was synced only after the response', causeOf([{ nextSyncNs: 3e9 }])],
+    ['the key tells the value from other numbers', causeOf([{ numberCount: 2 }])],
     ['the database lost it', causeOf([{ node: 'db' }], { nodes })],
   ])('is conclusive if %s', (_, cause) => {
     expect(cause).toMatch(/^A missing fsync: n1 acknowledged .*add k 7.* at 2.000 s.*\/data\/db at 1.500 s/);
@@ -50,6 +52,8 @@ describe('the evidence for a missing sync', () => {
   it.each([
     ['the data is binary', causeOf([{ words: [], isText: false }])],
     ['the value may be of another key', causeOf([{ words: ['j', '7'] }])],
+    ['a short number is among other numbers', causeOf([{ words: ['7'], numberCount: 2 }], { key: '' })],
+    ['another file was synced just before the response', causeOf([{ nextSyncNs: 1.8e9 }])],
     ['the file may be a log', causeOf([{ isReadBack: null }])],
     ['a write-ahead log may have the value', causeOf([{ otherSyncNs: 1.2e9 }])],
     ['other replicas may have it', causeOf([{}], { nodes })],
@@ -69,6 +73,11 @@ describe('the evidence for a missing sync', () => {
   ])('is lacking if %s', (_, cause) => {
     expect(cause).toBeUndefined();
   });
+
+  it('tells whether a sync failed before or after the response', () => {
+    expect(causeOf([{ failedSyncNs: 1.8e9 }])).toMatch(/^A response despite a failed fsync: .* failed at 1.800 s/);
+    expect(causeOf([{ failedSyncNs: 3e9 }])).toMatch(/^A response before the end of fsync: .* failed at 3.000 s/);
+  });
 });
 
 describe('a simulated power cut', { tags: 'integration' }, () => {
@@ -77,6 +86,13 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
       `--backend sim --recovery-timeout 3 --option style=${style} --workload ${workload} --nemesis ${nemesis}`,
     );
   const cuts = 'power:every=0.7:for=0.1';
+  const slow = { tags: 'slow' };
+
+  it('is named as the fault, although another was active at the acknowledgement', async () => {
+    const { cause, output } = await explain('no-sync', 'set', `clock:at=0:for=3,${cuts}`);
+    expect(cause).toMatch(/^A missing fsync: .*add k.* to \/data\/db /);
+    expect(/faults: +at .*\n.*/.exec(output)?.[0]).toMatch(/power.*\n.*clock/);
+  });
 
   it.each([
     ['no-sync', 'set', cuts, /^A missing fsync: .*add k.* to \/data\/db /],
@@ -85,24 +101,31 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
     ['no-sync', 'counter', cuts, /^Possibly a missing fsync: .*add .* to \/data\/db /],
     ['no-sync', 'queue', cuts, /missing fsync: .*queue.* to \/data\/db /],
     ['no-sync', 'append', cuts, /missing fsync: .*append.* to \/data\/db /],
+    ['unread-wal', 'set', cuts, /^Possibly a missing fsync: .* synced has a copy/],
+    [
+      'ignored-error',
+      'set',
+      'power:at=2:for=0.1,disk:fault=eio:at=0:for=1.5',
+      /^A response despite a failed fsync: /,
+    ],
     ['unsynced-contents', 'set', cuts, /^A missing fsync: .* to \/data\/db /],
     ['unsynced-rename', 'set', cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
     ['unsynced-creation', 'set', cuts, /missing fsync of a directory: .*directory \/data .*creation/],
     ['unawaited-sync', 'set', `${cuts},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: /],
-  ])('shows the mistake %s in the workload %s', async (style, workload, nemesis, expected) => {
+  ])('shows the mistake %s in the workload %s', slow, async (style, workload, nemesis, expected) => {
     const { cause, output } = await explain(style, workload, nemesis);
     expect(cause).toMatch(expected);
     expect(/none was active/i.test(output)).toBe(false);
   });
 
-  it('is drawn before the restart, and named as the fault, if it is the final one', async () => {
+  it('is drawn before the restart, and named as the fault, if it is the final one', slow, async () => {
     const { steps, output } = await explain('first-sync-only', 'set', earlyCut);
     expect(steps.map(({ text }) => text).join('\n')).toMatch(/final power cut.*\nA missing fsync.*\n.*restart\nn1 /);
     expect(/faults: +the final power cut/.test(output)).toBe(true);
     expect(/none was active/i.test(output)).toBe(false);
   });
 
-  it('does not blame a debug log for a value that stayed in memory', async () => {
+  it('does not blame a debug log for a value that stayed in memory', slow, async () => {
     expect((await explain('in-memory', 'set', cuts)).cause).not.toMatch(/fsync|debug/);
   });
 });

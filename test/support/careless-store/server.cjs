@@ -20,6 +20,17 @@ function replace(flush) {
   fs.renameSync('/data/new', '/data/db');
 }
 
+function succeeds(call) {
+  try {
+    call();
+    return true;
+  } catch {
+    return false;
+  }
+}
+const writeWithRetry = (fd, line) => succeeds(() => fs.writeSync(fd, line)) || writeWithRetry(fd, line);
+let canSync = true;
+
 const styles = {
   'no-sync': (line) => fs.writeSync(db, line),
   'first-sync-only': (line) => {
@@ -31,6 +42,14 @@ const styles = {
   'unawaited-sync': (line) => {
     fs.writeSync(db, line);
     fs.fsync(db, () => {});
+  },
+  'ignored-error': (line) => {
+    writeWithRetry(db, line);
+    canSync &&= succeeds(() => fs.fsyncSync(db));
+  },
+  'unread-wal': (line) => {
+    fs.writeSync(db, line);
+    fs.appendFileSync('/data/wal', line, { flag: 'as' });
   },
   'unsynced-contents': () => {
     replace(false);
@@ -63,7 +82,7 @@ const routes = {
 require('node:http')
   .createServer(async (request, response) => {
     const args = await json(request);
-    fs.writeSync(log, lineOf(args));
+    writeWithRetry(log, lineOf(args));
     response.end(JSON.stringify(routes[request.url](...args)));
   })
   .listen(process.env.PORT);

@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { StoredDirectory, StoredFile } from '../../../src/simulator/world/file-tree.ts';
+import { LossRecorder } from '../../../src/simulator/world/loss-recorder.ts';
+
+it('forgets old versions of a file that is often replaced, but not the old write of another', () => {
+  const root = new StoredDirectory();
+  let nowNs = 0;
+  const recorder = new LossRecorder(root, () => nowNs);
+  const bytes = new Uint8Array(4096);
+  for (; nowNs <= 5000; nowNs++) {
+    const name = nowNs === 0 ? 'quiet' : 'busy';
+    const file = new StoredFile();
+    recorder.addWrite(file, '/new', { kind: 'write', position: 0, bytes });
+    root.applyChange((entries) => entries.set(name, file));
+    recorder.endCall({ kind: 'rename', path: '/new', newPath: `/${name}`, byteCount: 0 }, true);
+  }
+  recorder.beginCut();
+  root.losePower(new Set(), { lost: 0, torn: 0, changes: [] });
+  recorder.endCut([]);
+
+  const [quiet, ...busy] = recorder.lostWrites();
+  expect(quiet).toMatchObject({ path: '/quiet', entry: { change: 'rename' } });
+  expect(busy[0]?.timeNs).toBeGreaterThan(1000);
+  expect(busy.length).toBeLessThan(2000);
+});
