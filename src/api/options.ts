@@ -22,7 +22,7 @@ export const seriesOptions = {
     name: 'seeds',
     type: integerType(1, 1_000_000),
     description:
-      'the number of runs, with consecutive seeds that go through the scenarios; in the simulator, they also randomize the options',
+      'the number of runs; each run takes the next seed and the next scenario, and in the simulator its seed also randomizes the options that you omit',
     default: 1,
   },
   keepGoing: {
@@ -60,13 +60,21 @@ export type ChaosOptions = InputOf<typeof runCommandOptions>;
  * user names it again, because the run's folder may be untrusted.
  */
 export const storedCodeOptions = {
-  system: { name: 'system', type: codeOptions.system.type, description: "the run's system, if it is user-defined" },
+  system: {
+    name: 'system',
+    type: codeOptions.system.type,
+    description: "the module of the run's system, if it is user-defined",
+  },
   workload: {
     name: 'workload',
     type: codeOptions.workload.type,
-    description: "the run's workload, if it is user-defined",
+    description: "the module of the run's workload, if it is user-defined",
   },
-  nemeses: { name: 'nemesis', type: codeOptions.nemeses.type, description: "the run's user-defined nemeses" },
+  nemeses: {
+    name: 'nemesis',
+    type: codeOptions.nemeses.type,
+    description: "the modules of the run's user-defined nemeses",
+  },
 } as const satisfies OptionTable;
 
 export const replayOptions = {

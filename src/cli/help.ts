@@ -44,7 +44,7 @@ const examples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'check --depth 12': "check Raft's properties on all paths of up to 12 states",
     explore: 'step through the states in the browser',
   },
-  list: { nemeses: 'one line for each nemesis', 'nemeses partition': 'the options of one' },
+  list: { nemeses: 'show one line for each nemesis', 'nemeses partition': 'show the options of one nemesis' },
   export: { 'runs/latest --format edn': 'convert the history of the latest run' },
   report: { 'runs/latest': 'write the report of the latest run again' },
   serve: { '--runs-dir runs': 'browse the runs in this folder' },

@@ -51,7 +51,7 @@ export type ScopeArguments = {
 export function addScopeOptions(command: Command): Command {
   command
     .option('--nodes <count>', 'number of nodes (default: 3)')
-    .option('--members <count>', 'number of initial members (default: all)')
+    .option('--members <count>', 'number of initial members (default: all nodes)')
     .addOption(
       new Option('--network <kind>', 'network semantics (default: unordered-nonduplicating)').choices(networks),
     )

@@ -3,11 +3,11 @@ import type { Random } from '../base/random.ts';
 import type { NemesisOptions } from './nemesis.ts';
 
 export const caseOption = {
-  case: 'plays only this hard case, or several joined by +, again and again; takes no other option than from= and until=',
+  case: 'the hard case to repeat instead of other faults, or several joined by +; it can be combined only with from= and until=',
 };
 
 export const lentCaseOption = {
-  case: 'only lends its faults to these hard cases, which partition:case= must name too',
+  case: 'the hard cases, joined by +, that may use this nemesis; it then injects no faults outside them, and partition:case= must name the same cases',
 };
 
 /**

@@ -9,13 +9,13 @@ import { participantsOf } from './paced/hard-case.ts';
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
   every:
-    'mean interval between fault starts (default: a replicated system sets the pace; else 10 s, or the time limit if shorter); ' +
+    'mean interval between fault starts (default: 10 s, or the time limit if that is shorter; without timing options, faults in a replicated system follow the reactions of the cluster instead of a timer). It can also be one of these words. ' +
     'election: each fault lasts until a new leader is elected, and the next starts immediately; ' +
-    'write: each starts once all nodes have acknowledged a write; ' +
+    'write: each fault starts once all nodes have acknowledged a write; ' +
     'candidacy, snapshot, catch-up, start, config-change: ' +
-    'each starts when a node takes that step, and targets that node first; ' +
-    'dense (simulations only): many short, overlapping faults, at such steps and at random times',
-  for: 'duration of each fault (default: half of every=, or 5 s with at=); with every=election, the maximum duration (1 s); with every=dense, likewise (a few election timeouts)',
+    'each fault starts when a node takes that step, and targets that node first; ' +
+    'dense (simulations only): many short, overlapping faults start at such steps and at random times',
+  for: 'duration of each fault (default: half of every=, or 5 s with at=); with every=election or every=dense, it is the maximum duration (default: 1 s for election, and a few election timeouts for dense)',
   times: 'number of faults; if every nemesis has this option, the run ends after the last fault',
   from: 'time before which no fault starts (default: 0)',
   until: 'time by which the last fault ends (default: the time limit)',

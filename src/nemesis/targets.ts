@@ -17,7 +17,7 @@ export type Target = (typeof targets)[number];
 export const nodesOption = { nodes: 'the nodes to target, such as n2 or n2+n3; use instead of target=' };
 
 export const targetOption = {
-  target: `one of ${targets.join(', ')} (default: each except all, in random order)`,
+  target: `which nodes to target: ${targets.join(', ')} (default: each of these except "all", in random order)`,
   ...nodesOption,
 };
 

@@ -64,18 +64,23 @@ export const nightlyOutputOptions = {
   accept: {
     name: 'accept',
     type: acceptType,
-    description: 'the failures that do not fail the job, each with a signature and a reason',
+    description: 'the known failures that do not affect the exit status, each with a signature and a reason',
   },
   nightlyDir: {
     name: 'nightlyDir',
     type: stringType('directory'),
-    description: 'where nightly runs and their ledger are stored',
+    description: 'where nightly runs and their ledger of failures are stored',
     default: 'nightly-runs',
   },
 } as const satisfies OptionTable;
 
 export const nightlyOnlyOptions = {
-  budgetMs: { name: 'budget', type: durationType(1), description: 'the total time', default: 1_800_000 },
+  budgetMs: {
+    name: 'budget',
+    type: durationType(1),
+    description: 'the time limit of the whole nightly run',
+    default: 1_800_000,
+  },
   tests: {
     name: 'tests',
     type: testsType,
@@ -107,12 +112,12 @@ export const jobOptions = inGroup('Kubernetes Job', {
   shards: {
     name: 'shards',
     type: integerType(1, 1000),
-    description: 'spread the simulated runs over this many pods of a Job; requires --kubernetes',
+    description: 'spread the simulated runs over this many pods of a Kubernetes Job; requires --kubernetes',
   },
   runnerImage: {
     name: 'runnerImage',
     type: stringType('image'),
-    description: "the image of the Job's pods, with raft-chaos and your project",
+    description: "the image of the Job's pods, which must contain raft-chaos and your project",
   },
   pendingTimeoutMs: {
     name: 'pendingTimeout',

@@ -34,7 +34,7 @@ export const raftOptions = {
     default: 'auto',
   },
   'lease-clock-drift': {
-    summary: 'enables lease reads, given that clocks drift by less than this fraction, such as 0.1',
+    summary: 'enables lease reads, which assume that clocks drift by less than this fraction, such as 0.1',
     default: 'none',
   },
   'snapshot-every': { summary: 'the number of log entries between snapshots, or never', default: '100' },
@@ -55,7 +55,8 @@ export const raftOptions = {
     default: 'none',
   },
   settings: {
-    summary: 'with uneven, each start of a node varies its timeouts, compaction, session limit and peers',
+    summary:
+      'equal or uneven; with uneven, a node gets different timeouts, compaction settings, session limit and peers each time it starts',
     default: 'equal',
     values: ['equal', 'uneven'],
   },

@@ -65,7 +65,8 @@ export const checkerOptions = {
   initial: {
     name: 'initial',
     type: valueType,
-    description: 'the initial value of each object; with keys, also {"x":1,"y":2}',
+    description:
+      'the initial value of each object; if the history has keys, each can have its own value, as in {"x":1,"y":2}',
   },
   nilRead: {
     name: 'nilRead',
@@ -138,7 +139,7 @@ export const fileOptions = {
     name: 'rename',
     type: listType,
     description:
-      'renames fields, functions and types of the file: output=result,client=process,debit=transfer; latency= drops a field',
+      'rename fields, functions and types in the file, as in output=result,client=process,debit=transfer; an empty new name, as in latency=, drops the field',
   },
   clockErrorMs: {
     name: 'clockError',
@@ -164,7 +165,11 @@ const workloadType: OptionType<string | Workload, string | Workload> = {
 };
 
 export const checkOptions = {
-  workload: { name: 'workload', type: workloadType, description: "the run's workload, if it is user-defined" },
+  workload: {
+    name: 'workload',
+    type: workloadType,
+    description: "the module of the run's workload, if it is user-defined",
+  },
   ...historyOptions,
   report: { name: 'report', type: stringType('file'), description: 'write an HTML report to this file' },
 } as const satisfies OptionTable;

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
+import { present } from '../../base/assert.ts';
 import { unknownNameError } from '../../base/errors.ts';
 import { models } from '../../checker/linearizability/check.ts';
 import type { Validity } from '../../checker/verdict.ts';
@@ -24,11 +25,22 @@ const systems: readonly ListItem[] = [
     name,
     summary: 'built in; set its options with --option',
     options: Object.fromEntries(
-      Object.entries(options).map(([key, option]) => [key, `${option.summary} (${option.default})`]),
+      Object.entries(options).map(([key, option]) => [key, `${option.summary} (default: ${option.default})`]),
     ),
   })),
   { name: './FILE.ts', summary: 'any other system: a module with `export default defineSystem({ ... })`' },
 ];
+
+/** Describes the options of the built-in workloads, which share their names. */
+const workloadOptions: Readonly<Record<string, string>> = {
+  keys: 'number of keys in use at a time',
+  operations: 'number of operations after which a key is replaced with a new one',
+  writes: 'number of writes after which a key is replaced with a new one',
+  length: 'maximum number of reads and writes in a transaction',
+  reads: 'number of additional linearizable reads for every nine broadcasts',
+  changes: 'maximum number of keys that one update changes',
+  quantity: 'number of units with which an item is created',
+};
 
 /** The items of each topic. */
 const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListItem[]>> = {
@@ -38,7 +50,12 @@ const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListIte
     workloads.map(({ name, summary, options = {} }) => ({
       name,
       summary,
-      options: Object.fromEntries(Object.entries(options).map(([option, value]) => [option, `default: ${value}`])),
+      options: Object.fromEntries(
+        Object.entries(options).map(([option, value]) => [
+          option,
+          `${present(workloadOptions[option], `a description of ${option}`)} (default: ${value})`,
+        ]),
+      ),
     })),
   checkers: () => namedCheckers.map(withAliases),
   models: () => models.map(withAliases),

@@ -71,7 +71,7 @@ function addShardCommands(command: Command, exit: Exit): void {
     });
 
   addOptions(command.command('collect'), collectOptions)
-    .description('wait for a Kubernetes Job that was made from --dry-run, and merge its shards')
+    .description('wait for a Kubernetes Job that was created from the manifest of --dry-run, and merge its shards')
     .argument('<job>', 'the name of the Job, which is not deleted')
     .action(async (name: string, { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const values = withDefaults(collectOptions, parseOptions(collectOptions, options));
@@ -94,7 +94,7 @@ function addIssuesCommand(command: Command, exit: Exit): void {
     .addHelpText(
       'after',
       helpText(
-        '\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.\nThe exit status is 1 if an open issue has an unaccepted failure that the ledger had lost.',
+        '\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.\nThe exit status is 1 if an open issue has a failure that is not accepted and was missing from the ledger.',
       ),
     )
     .action(async (folder: string, flags: WithJsonFlag<object>) => exit(await openIssues(folder, flags)));

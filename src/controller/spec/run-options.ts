@@ -191,15 +191,16 @@ export const codeOptions = {
     name: 'workload',
     group: 'Load',
     type: workloadType,
-    description: 'the workload or its module, with options after colons',
-    defaultDescription: "the system's first",
+    description: 'the name of a workload or the path of its module; options follow colons, as in append:keys=6',
+    defaultDescription: 'the first workload that the system supports',
   },
   nemeses: {
     name: 'nemesis',
     group: 'Faults and checks',
     type: nemesisType,
-    description: 'the faults, separated by commas, with options after colons; or the file of a nemesis; or none',
-    defaultDescription: 'those that the system survives',
+    description:
+      'the faults to inject, or none: names of nemeses or paths of their modules, separated by commas; options follow colons, as in kill:target=leader',
+    defaultDescription: 'the faults that the system is expected to survive',
   },
 } as const satisfies OptionTable;
 
@@ -229,35 +230,38 @@ export const derivedOptions = {
     group: 'System',
     type: integerType(1, maxNodes),
     description: 'the number of nodes',
-    defaultDescription: "the system's, or 5",
+    defaultDescription: 'the number that the system defines, or else 5',
   },
   concurrency: {
     name: 'concurrency',
     group: 'Load',
     type: clientCountType(1),
-    description: 'the number of clients; 2n is two per node',
-    defaultDescription: 'three per node; for a user-defined system two, and at least 10',
+    description: 'the number of clients; 2n means two clients per node',
+    defaultDescription:
+      'three per node for the built-in system; two per node, but at least 10 in total, for a user-defined system',
   },
   readers: {
     name: 'readers',
     group: 'Load',
     type: clientCountType(0),
     description: 'the number of additional clients that only read',
-    defaultDescription: 'one per node, or two for log and watch; 0 if there are fewer clients than nodes',
+    defaultDescription:
+      'one per node, or two per node for the workloads log and watch; 0 if there are fewer clients than nodes',
   },
   opTimeoutMs: {
     name: 'opTimeout',
     group: 'Load',
     type: durationRangeType,
-    description: 'the timeout of an operation; with 2..15, half of the clients get the longer one',
-    defaultDescription: '2; 5 for raft',
+    description:
+      'the timeout of an operation; with a range such as 2..15, half of the clients wait 2 s and the others 15 s',
+    defaultDescription: '2 s, or 5 s for the built-in system',
   },
   recoveryTimeoutMs: {
     name: 'recoveryTimeout',
     group: 'Faults and checks',
     type: durationType(1),
     description: 'how long the cluster may take to recover after the last fault',
-    defaultDescription: '30 s; 60 s for a user-defined system in Docker',
+    defaultDescription: '30 s, or 60 s for a user-defined system in Docker',
   },
   latencyUs: {
     name: 'latency',
@@ -293,15 +297,16 @@ export const plainOptions = {
     name: 'rate',
     group: 'Load',
     type: numberType(0.001, 100_000),
-    description: 'operations per second, of all clients together',
+    description: 'the number of operations per second, summed over all clients',
     default: 100,
   },
   burst: {
     name: 'burst',
     group: 'Load',
     type: integerType(2, maxClients),
-    description: 'start 2 to this many operations in the same instant and on one key, as far as clients are idle',
-    defaultDescription: 'one at a time',
+    description:
+      'start operations in bursts: between 2 and this many start at once on the same key, if enough clients are idle',
+    defaultDescription: 'operations start one at a time',
   },
   quietTimeMs: {
     name: 'quietTime',
@@ -314,8 +319,8 @@ export const plainOptions = {
     name: 'finalRestart',
     group: 'Faults and checks',
     type: choiceType(['all', 'none']),
-    description: 'which nodes are killed and restarted after the final reads, to read again',
-    defaultDescription: 'all if the system survives that',
+    description: 'which nodes are killed and restarted after the final reads, which are then repeated',
+    defaultDescription: 'all if the system is expected to survive that, or else none',
   },
   checkTimeoutMs: {
     name: 'checkTimeout',
@@ -328,7 +333,8 @@ export const plainOptions = {
     name: 'kubernetes',
     group: 'System',
     type: stringType('context/namespace'),
-    description: 'the kubectl context and the namespace of the nodes, or with --shards of the Job',
+    description:
+      'the kubectl context and the namespace in which the nodes run; with --shards, the Kubernetes Job runs there',
   },
 } as const satisfies OptionTable;
 

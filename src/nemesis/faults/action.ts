@@ -25,15 +25,15 @@ type FaultChoice = (typeof faultChoices)[number];
 /** The nemesis that runs an operator's actions, and interrupts them. */
 export const action: NemesisKind = {
   name: 'action',
-  summary: "runs the system's actions, such as a compaction, and injects faults inside them",
+  summary: "runs the system's actions, such as a compaction, and injects faults while they run",
   options: {
-    name: 'the action (default: each, in random order)',
-    nodes: 'the nodes that may run it and get the fault, such as n2 or n2+n3',
-    fault: `one of ${faultChoices.join(', ')} (default: those that the system survives, or kill if the event is given)`,
+    name: 'the action to run (default: each action, in random order)',
+    nodes: 'the nodes that may run the action and get the fault, such as n2 or n2+n3',
+    fault: `one of ${faultChoices.join(', ')} (default: the faults that the system is expected to survive, or kill if before= or after= is given)`,
     before:
-      'the event that the fault precedes, such as "rename */db" or "log *compacted*" (default: each that the action causes)',
+      'the event that the fault precedes, such as "rename */db" or "log *compacted*" (default: each event that the action causes)',
     after: 'the event that the fault follows; use instead of before=',
-    nth: 'the number of that event, counted from the start of the action (1)',
+    nth: 'which occurrence of that event triggers the fault, counted from the start of the action (default: 1)',
     ...lentCaseOption,
   },
   create: createChooser,

@@ -35,9 +35,9 @@ export const clock: NemesisKind = {
   summary: 'makes the clocks of some nodes run too fast or too slow, or makes their wall clocks jump',
   options: {
     ...targetOption,
-    fault: `one of ${faultTypes.join(', ')} (default: alternating)`,
-    rate: 'factor by which a drifting clock runs fast or slow; at least 1.05 (1.5)',
-    jump: 'how far a wall clock jumps, forward or backward; at least 100ms (1m)',
+    fault: `one of ${faultTypes.join(', ')} (default: both in turn)`,
+    rate: 'factor by which a drifting clock runs fast or slow; at least 1.05 (default: 1.5)',
+    jump: 'how far a wall clock jumps, forward or backward; at least 100ms (default: 1m)',
   },
   create: (options, context) => {
     const { random } = context;

@@ -26,9 +26,9 @@ export const disk: NemesisKind = {
   summary: 'makes the disks of some nodes slow, full or faulty, or damages their files while they are down',
   options: {
     ...targetOption,
-    fault: `one of ${allFaultTypes.join(', ')} (default: each except rollback, in random order)`,
-    files: `does lasting damage to a minority's files that match, such as *.wal+snap/db; fault= is then one of ${damageTypes.join(', ')}`,
-    delay: 'mean latency that a slow disk adds to each sync, exponentially distributed (200ms)',
+    fault: `one of ${allFaultTypes.join(', ')} (default: each of these except rollback, in random order)`,
+    files: `a pattern such as *.wal+snap/db; the matching files are permanently damaged on a minority of the nodes, and fault= is then one of ${damageTypes.join(', ')}`,
+    delay: 'mean latency that a slow disk adds to each sync, exponentially distributed (default: 200ms)',
   },
   create: (options, context) => {
     if (options.has('files')) {

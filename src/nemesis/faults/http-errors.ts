@@ -20,10 +20,10 @@ export const httpErrors: NemesisKind = {
   name,
   summary: 'answers requests to the stubs of outside services with 429 or 5xx',
   options: {
-    nodes: 'the stubs, joined by + (default: all, and each alone)',
-    when: 'before or after the stub has acted (default: both in turn)',
-    status: 'the HTTP status (default: 429, 500 or 503 before; 500, 502 or 504 after)',
-    percent: 'percentage of requests that fail (70)',
+    nodes: 'the stubs to target, joined by + (default: all stubs together, and each stub alone)',
+    when: 'before or after: whether the error is returned before or after the stub has handled the request (default: both in turn)',
+    status: 'the HTTP status (default: 429, 500 or 503 with when=before; 500, 502 or 504 with when=after)',
+    percent: 'percentage of requests that fail (default: 70)',
   },
 
   create: (options, context) => {

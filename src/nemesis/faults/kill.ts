@@ -16,8 +16,8 @@ export const kill: NemesisKind = {
   summary: 'kills nodes with SIGKILL or SIGTERM, and restarts them',
   options: {
     ...targetOption,
-    signal: `one of ${signals.join(', ')} (kill); term shuts nodes down gracefully`,
-    data: `one of ${dataChoices.join(', ')} (keep); erase needs optional dependencies in nodes=`,
+    signal: `one of ${signals.join(', ')} (default: kill); term shuts nodes down gracefully`,
+    data: `one of ${dataChoices.join(', ')} (default: keep); erase deletes the data of the killed nodes, and requires that nodes= names only optional dependencies`,
     ...caseOption,
   },
   stopsNodes: true,

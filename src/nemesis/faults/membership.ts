@@ -71,9 +71,9 @@ export const membership: NemesisKind = {
   impact: 'planned-change',
   summary: 'removes nodes from the cluster, replaces them or makes them learners; all become voters again afterwards',
   options: {
-    target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,
+    target: `which nodes to target: ${targets.join(', ')} (default: each of these, in random order); at least one voter always remains`,
     ...nodesOption,
-    shape: `one of ${allShapes.join(', ')} (default: each that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
+    shape: `one of ${allShapes.join(', ')} (default: each shape that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
     ...lentCaseOption,
   },
   create: (options, context) => {

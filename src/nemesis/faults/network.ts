@@ -78,10 +78,10 @@ export const network: NemesisKind = {
   options: {
     ...targetOption,
     fault: `one of ${faultTypes.join(', ')} (default: the first six, in random order)`,
-    delay: 'mean delay added to each message, exponentially distributed (50ms)',
+    delay: 'mean delay added to each message, exponentially distributed (default: 50ms)',
     percent:
-      'percentage of messages that are lost, duplicated or reordered, or of responses or idle connections that are reset (20)',
-    bandwidth: 'bandwidth of a link in kilobytes per second (32)',
+      'percentage of messages that are lost, duplicated or reordered, or of responses or idle connections that are reset (default: 20)',
+    bandwidth: 'bandwidth of a link in kilobytes per second (default: 32)',
     ...lentCaseOption,
   },
   create: (options, context) => {

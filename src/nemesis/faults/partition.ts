@@ -34,7 +34,7 @@ export const partition: NemesisKind = {
   name: 'partition',
   summary: 'drops all packets on some links between nodes, in one or both directions',
   options: {
-    shape: `one of ${shapes.join(', ')} (default: all, in random order)`,
+    shape: `one of ${shapes.join(', ')} (default: each of these, in random order)`,
     nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
     ...caseOption,
   },

@@ -15,8 +15,9 @@ export const power: NemesisKind = {
   summary: 'cuts the power of nodes, so that unsynced writes are lost or torn, and restarts them afterwards',
   options: {
     ...targetOption,
-    call: "cut power just before the node's n-th write, sync, rename or unlink; n increases by 1 with each fault; tear (simulations only): just before it syncs a write of several sectors",
-    files: "data (the default) spares the image's own files in Docker; all does not",
+    call: "cut power just before the node's n-th write, sync, rename or unlink; n increases by 1 with each fault; call=tear (simulations only) cuts it just before the node syncs a write of several sectors",
+    files:
+      "which files can lose writes in Docker: data (the default) spares the image's own files, and all includes them",
   },
   stopsNodes: true,
   create: (options, context) => {

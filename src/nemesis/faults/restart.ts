@@ -17,10 +17,11 @@ const addressChoices = ['new', 'same'] as const;
 export const restart: NemesisKind = {
   name: 'restart',
   impact: 'planned-change',
-  summary: 'rolling restart of all nodes, waiting until each is ready; in a simulation, optionally at new addresses',
+  summary:
+    'restarts all nodes one at a time, and waits until each is ready; simulated nodes can return at new addresses',
   options: {
-    signal: `one of ${signals.join(', ')} (default: alternating); term shuts nodes down gracefully`,
-    addresses: `one of ${addressChoices.join(', ')} (default: alternating): whether nodes return at new addresses, which only a simulation supports`,
+    signal: `one of ${signals.join(', ')} (default: both in turn); term shuts nodes down gracefully`,
+    addresses: `one of ${addressChoices.join(', ')} (default: both in turn); with new, nodes return at new addresses, which only a simulation supports`,
   },
   create: (options, { random }) => {
     const addresses = new ShuffledCycle(allowedChoices(options, 'addresses', addressChoices), random);

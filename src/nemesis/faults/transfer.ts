@@ -23,7 +23,7 @@ export const transfer: NemesisKind = {
   needsLeader: true,
   impact: 'planned-change',
   summary: 'transfers the leadership to another random voter, several times in a row',
-  options: { hops: 'number of consecutive transfers, from 1 to 20 (3)', ...lentCaseOption },
+  options: { hops: 'number of consecutive transfers, from 1 to 20 (default: 3)', ...lentCaseOption },
   needsMultipleNodes: true,
   create: (options, context) => {
     const hops = Math.round(parseNumberOption('transfer', 'hops', options.get('hops') ?? '3', 1, 20));

@@ -9,7 +9,7 @@ import { orderLeaderLast, rollingRestart } from './rolling.ts';
 export const upgrade: NemesisKind = {
   name: 'upgrade',
   impact: 'planned-change',
-  summary: 'rolling upgrade to the image in upgradeTo; nodes keep their data',
+  summary: "upgrades the nodes one at a time to the image in the system's upgradeTo; they keep their data",
   options: {},
   missingField: (system, options) => (upgradeImageOf(system, options) ? null : 'upgradeTo'),
   create:
