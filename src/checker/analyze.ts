@@ -241,7 +241,10 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   const result = (valid: true | 'unknown', reason: string) => ({ valid, reason, anomalies: [], stats });
 
   if (!overview.hasSucceededBeforeHeal) {
-    return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
+    return result(
+      'unknown',
+      'no operation succeeded before the faults were healed (operations that a node serves locally do not count)',
+    );
   }
 
   // Delayed SQL writes and errors from stubbed services need not take effect, because a swarm

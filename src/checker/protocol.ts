@@ -232,7 +232,7 @@ function whyUncheckable({ problems = [], missingEvents }: CheckedTraces): string
     return problems[0];
   }
   const hasNoRule = missingEvents !== undefined && Object.values(missingEvents).every((events) => events.length > 0);
-  return hasNoRule ? 'the traces have the events of no rule' : undefined;
+  return hasNoRule ? 'no Raft invariant could be checked, because each needs events that the traces lack' : undefined;
 }
 
 function describeTraces({ nodes, incomplete, missingEvents }: CheckedTraces): string {
@@ -256,8 +256,10 @@ export function describeStatusRules(history: readonly Operation[]): string | nul
     return null;
   }
   const hasCommits = checked.some(({ commitIndex }) => commitIndex !== null);
-  const falls = hasCommits ? 'no term or commit index fell' : 'no term fell (it has no `commitIndex` to check)';
-  return `according to \`status\`, no term had two leaders, and ${falls}`;
+  const monotonicity = hasCommits
+    ? "no node's term or commit index decreased"
+    : "no node's term decreased (`status` reports no `commitIndex` to check)";
+  return `according to \`status\`, no term had two leaders, and ${monotonicity}`;
 }
 
 /** Names the Raft invariants that were not checked, because the nodes reported too little. */

@@ -191,7 +191,7 @@ const maxPrintedStates = 3;
 function describeGaps({ livenessChecked, skippedScenarios, rareStates, coverage }: SwarmResult): string[] {
   const gaps: string[] = [];
   if (livenessChecked === 0) {
-    gaps.push('whether clients are served during a fault; that needs a long, tolerable fault');
+    gaps.push('whether clients are served during a fault; that needs a long fault that leaves enough nodes healthy');
   }
   if (skippedScenarios.length > 0) {
     const noun = skippedScenarios.length === 1 ? 'scenario' : 'scenarios';

@@ -62,6 +62,8 @@ export function actionWarnings(faults: readonly FaultRecord[]): readonly string[
       return [`the action ${name} never succeeded: ${lastError}`];
     }
     const isAlwaysMissed = runs.some(({ fault }) => fault !== undefined) && !runs.some(({ reached }) => reached);
-    return isAlwaysMissed ? [`the action ${name} never reached a breakpoint, so no fault came inside it`] : [];
+    return isAlwaysMissed
+      ? [`the action ${name} never reached a breakpoint, so no fault was injected while it ran`]
+      : [];
   });
 }

@@ -311,7 +311,7 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   if (spec.script === null && needsStrike && !faults.some((fault) => fault.action?.reached)) {
     return {
       valid: 'unknown',
-      reason: 'no fault came inside an action, because no breakpoint was reached',
+      reason: 'no fault was injected during an action, because no breakpoint was reached',
       anomalies: [],
     };
   }

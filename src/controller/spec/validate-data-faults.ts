@@ -17,7 +17,7 @@ export function validateDataFault(nemesis: NemesisSpec, spec: RunSpec, system: S
   const [problem] = problemsOf(nemesis, spec, system);
   if (problem !== undefined) {
     throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(nemesis)} ${problem}`, {
-      remedy: 'Change that, or choose other faults with --nemesis.',
+      remedy: 'Change the options or the system to meet this requirement, or remove this nemesis from --nemesis.',
     });
   }
 }
@@ -58,7 +58,7 @@ function* damageProblems({ options }: NemesisSpec, spec: RunSpec, system: System
     yield 'cannot run with membership, which could leave no majority of undamaged nodes';
   }
   if (options['fault'] === 'rollback' && !spec.nemeses.every(damagesFiles)) {
-    yield 'cannot run with other faults, because a node cannot notice what it has forgotten';
+    yield 'cannot run with other faults, because a node cannot detect that its files were rolled back, so a further fault could make even a correct system lose data';
   }
   if (system.observer !== undefined) {
     yield "cannot run with the system's observer, whose rules would blame a node for what it has lost";

@@ -268,7 +268,7 @@ export class ExplanationBuilder {
     }
 
     const [node = ''] = response.nodes;
-    const problem = reached === null ? 'that value had been replaced' : `it had already reached ${reached}`;
+    const problem = reached === null ? 'that value had been replaced' : `it was already ${reached} before the read`;
     const clauses = [`, although ${problem}`];
     const faults = [...this.#activeFaults].filter(([, { hit }]) => hit?.includes(node));
     if (faults.length > 0) {

@@ -30,7 +30,7 @@ export function markCells(anomaly: Anomaly, position: number, cited: readonly Ro
     case 'gap':
     case 'poll-skip':
       return 'reached' in recordOf(anomaly.details)
-        ? mark(latest, [position], 'no message fits')
+        ? mark(latest, [position], 'no sent message can be here')
         : mark(reads.filter((row) => skips(row, position)).slice(0, 1), [position, last], 'skipped');
     case 'not-converged':
       return mark(latest, [position, last], 'missing');
@@ -38,7 +38,7 @@ export function markCells(anomaly: Anomaly, position: number, cited: readonly Ro
     case 'nonmonotonic-poll':
       return last === undefined
         ? mark(having(reads).slice(-1), [position], 'went back')
-        : mark(latest, [position, last], 'taken back');
+        : mark(latest, [position, last], 'delivered earlier, now missing');
     case 'stale-read':
       return mark(latest, [end], 'stale');
     case 'false-compaction':

@@ -54,7 +54,7 @@ function describeFact(fact: Fact, unit: LogCall['unit']): string {
   const place = `${unit} ${fact.position}`;
   switch (fact.kind) {
     case 'end':
-      return `the log ends at ${place}`;
+      return `the latest ${unit} in the log is ${fact.position}`;
     case 'progress':
       return `progress to ${place}`;
     case 'compacted':

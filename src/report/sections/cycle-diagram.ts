@@ -8,6 +8,7 @@ import type { Pair } from '../../history/operation.ts';
 import { describeEdgeKind } from '../anomaly-descriptions.ts';
 import { type Content, type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
+import { outcomeWord } from '../page-data.ts';
 import { TimeBars } from '../timeline/time-bars.ts';
 import { describeClient, type PairLookup } from './cited-operations.ts';
 
@@ -78,7 +79,7 @@ function transaction({ name, pair }: CycleMember, bars: TimeBars): Html {
   }
   const { invocation, completion } = pair;
   const microOperations = formatTransaction(completion?.type === 'ok' ? completion.value : invocation.value);
-  const client = html`<span class="note">${describeClient(pair)}, ${completion?.type ?? 'open'}</span>`;
+  const client = html`<span class="note">${describeClient(pair)}, ${outcomeWord(completion?.type ?? 'open')}</span>`;
   const code = html`<span class="code">${microOperations}</span>`;
   return html`<li class="transaction"><b>${name}</b> ${code} ${client}${bars.draw(pair)}</li>
 `;

@@ -10,6 +10,7 @@ import { type Operation, type Pair, recordedPosition } from '../../history/opera
 import { formatTimeOf, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
+import { outcomeWord } from '../page-data.ts';
 import { describeClient, type PairLookup } from '../sections/cited-operations.ts';
 
 /**
@@ -216,7 +217,7 @@ function tooltip({ pair: { invocation, completion }, step }: LaneOperation): str
     (invocation.fileTime ?? invocation.time) === undefined
       ? ''
       : `, ${formatTimeOf(invocation)} – ${formatTimeOf(completion)}`;
-  const outcome = completion?.type ?? 'open';
+  const outcome = outcomeWord(completion?.type ?? 'open');
   const state = step === null ? '' : `; the state after it is ${step.state}`;
   return `operation ${index}${times}, ${outcome}${state}`;
 }

@@ -173,8 +173,8 @@ const markPrefixes: Readonly<Record<LaneMark['kind'], string>> = {
 
 function describeRole({ role, term, changes }: RoleSegment): string {
   if (role === 'mixed') {
-    const lastTerm = term === null ? '' : ` term ${term}`;
-    return `${plural(changes, 'change')} of role or term, up to${lastTerm}`;
+    const lastTerm = term === null ? '' : `, up to term ${term}`;
+    return `${plural(changes, 'change')} of role or term${lastTerm}`;
   }
   return term === null ? role : `${role}, term ${term}`;
 }

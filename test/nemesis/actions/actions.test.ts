@@ -31,7 +31,7 @@ it.each([
   }),
 );
 
-it('is unknown if no requested fault came inside an action', () =>
+it('is unknown if no requested fault was injected during an action', () =>
   withDirectory(async (directory) => {
     const { valid, warnings } = await resultsOf(argsOf('sim', 'ok-plain', 'action:before=rename *:nth=2', directory));
     expect(valid).toBe('unknown');
