@@ -171,13 +171,6 @@ export function requestedFaultCount(specs: readonly NemesisSpec[]): number | nul
 /** Throws a UsageError for an unknown nemesis or option. */
 function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses | undefined) {
   const kind = getNemesisKind(name, userNemeses);
-  if (kind === partition && options['shape'] === 'diverge') {
-    throw new UsageError('bad-nemesis', 'nemesis partition: hard cases have replaced shape=diverge', {
-      remedy:
-        'Use partition:case=outdated-candidate for log=longer, case=interrupted-catch-up for log=compacted, ' +
-        'or case=rival-logs for log=shorter. Join several with +, and omit every= and for=.',
-    });
-  }
   const known = Object.keys({ ...scheduleOptions, ...kind.options });
   const unknown = Object.keys(options).find((option) => !known.includes(option));
   if (unknown === undefined) {

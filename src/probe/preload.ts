@@ -6,7 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { openSync, writeSync } from 'node:fs';
-import type { ApiRequest, ApiResponse } from '../base/ports/network.ts';
+import { type ApiRequest, type ApiResponse, rejectionResponse } from '../base/ports/network.ts';
 import { realClock } from '../base/real/clock.ts';
 import { httpRequestServer } from '../base/real/request-server.ts';
 import type { AnyStateMachine } from '../raft/config.ts';
@@ -15,7 +15,7 @@ import type { Creation } from '../raft/diagnostics.ts';
 import type { Raft } from '../raft/raft.ts';
 import { type LibrarySetup, type ProbedSnapshot, probePort, simulatedTraceKey } from '../system/probe-protocol.ts';
 import { addTracer, onCreation } from './creation.ts';
-import { okResponse, rejection } from './responses.ts';
+import { okResponse } from './responses.ts';
 import { probeRoutes } from './routes.ts';
 import type { TraceSink } from './tracer.ts';
 
@@ -102,7 +102,7 @@ async function handle(creation: Creation<Raft>, request: ApiRequest): Promise<Ap
     return okResponse({ position, base64 } satisfies ProbedSnapshot);
   }
   const context = { raft, clock: environment.ports.clock, adminTimeoutMs };
-  return (await probeRoutes[name]?.(context, request)) ?? rejection(404, 'not-found', `unknown route ${name}`);
+  return (await probeRoutes[name]?.(context, request)) ?? rejectionResponse(404, 'not-found', `unknown route ${name}`);
 }
 
 function kindOf(stateMachine: AnyStateMachine | undefined): LibrarySetup['stateMachine'] {

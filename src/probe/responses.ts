@@ -6,11 +6,6 @@ export interface ApiError {
   readonly error: { readonly code: string; readonly message: string; readonly definite: boolean };
 }
 
-/** Creates the response for a refused request, which definitely had no effect. */
-export function rejection(status: number, code: string, message: string): ApiResponse {
-  return { status, body: { error: { code, message, definite: true } } satisfies ApiError };
-}
-
 export function okResponse(body: unknown): ApiResponse {
   return { status: 200, body };
 }

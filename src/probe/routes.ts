@@ -1,11 +1,12 @@
 // Through these routes, the harness observes and operates any node of the Raft library. The
 // built-in node serves them with its client API, and preload.ts serves them for other programs.
 
+import { rejectionResponse } from '../base/ports/network.ts';
 import { recordOf } from '../base/value-checks.ts';
 import type { RaftStatus } from '../raft/status.ts';
 import type { ProbeRoute } from './context.ts';
 import { changeMembers } from './members.ts';
-import { okResponse, rejection } from './responses.ts';
+import { okResponse } from './responses.ts';
 
 export interface StatusResponse
   extends Pick<RaftStatus, 'boot' | 'role' | 'term' | 'leader' | 'lastIndex' | 'commitIndex' | 'snapshotIndex'> {
@@ -55,7 +56,7 @@ const status: ProbeRoute = async ({ raft, clock }) => {
 const transfer: ProbeRoute = async ({ raft, adminTimeoutMs }, { body }) => {
   const { to } = recordOf(body);
   if (typeof to !== 'string') {
-    return rejection(400, 'bad-request', 'expected {"to":"n2"}');
+    return rejectionResponse(400, 'bad-request', 'expected {"to":"n2"}');
   }
   await raft.transferLeadership(to, { timeoutMs: adminTimeoutMs });
   return okResponse({ to });

@@ -18,7 +18,6 @@ it('keeps repeated faults between from= and until=', async () => {
 });
 
 it.each([
-  ['partition:shape=diverge:log=longer', 3, /hard cases have replaced/],
   ['partition:case=rival-logs', 2, /at least 3 nodes/],
   ['kill:case=rival-logs', 3, /there is no kill case/],
   ['power:case=bare-majority', 3, /has no option "case"/],

@@ -3,8 +3,8 @@
 
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
-import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
-import { errorResponse, okResponse, rejection } from '../../probe/responses.ts';
+import { type ApiHandler, type ApiRequest, type ApiResponse, rejectionResponse } from '../../base/ports/network.ts';
+import { errorResponse, okResponse } from '../../probe/responses.ts';
 import { probeRoutes } from '../../probe/routes.ts';
 import { RaftError } from '../../raft/errors.ts';
 import { type ApiContext, type ProcedureExecutor, queryOf, type Route, readState } from './api-context.ts';
@@ -48,7 +48,7 @@ async function handleRequest(
   const name = `${request.method} ${request.path.split('?', 1)[0]}`;
   const route = routes[name];
   if (route === undefined) {
-    return rejection(404, 'not-found', `unknown route; expected one of ${Object.keys(routes).join(', ')}`);
+    return rejectionResponse(404, 'not-found', `unknown route; expected one of ${Object.keys(routes).join(', ')}`);
   }
 
   const onCallEnd = observer?.onCall(name);
@@ -71,7 +71,7 @@ function fieldsOf(body: unknown): Readonly<Record<string, unknown>> {
 }
 
 function badRequest(message: string): ApiResponse {
-  return rejection(400, 'bad-request', message);
+  return rejectionResponse(400, 'bad-request', message);
 }
 
 const maxMessagesPerRead = 10_000;
@@ -171,7 +171,7 @@ async function replicateChange({ messages }: ApiContext, update: Change & { read
   const isExpected = result.kind === 'mismatch' || result.kind === 'done';
   assert(isExpected, () => `unexpected result for this message: ${JSON.stringify(result)}`);
   return result.kind === 'mismatch'
-    ? rejection(409, 'cas-mismatch', `${update.key} was ${JSON.stringify(result.actual)}`)
+    ? rejectionResponse(409, 'cas-mismatch', `${update.key} was ${JSON.stringify(result.actual)}`)
     : okResponse({ key: update.key });
 }
 
@@ -236,7 +236,9 @@ const call: Route = async (context, { body }) => {
   }
 
   const result = await context.executeProcedure(context, { procedure: String(name), key, argument });
-  return result.kind === 'value' ? okResponse({ value: result.value }) : rejection(409, result.code, result.message);
+  return result.kind === 'value'
+    ? okResponse({ value: result.value })
+    : rejectionResponse(409, result.code, result.message);
 };
 
 /**

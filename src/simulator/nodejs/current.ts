@@ -60,10 +60,6 @@ function beginTurn(next: CurrentProcess | null): void {
   switchTo(next);
 }
 
-export function isCurrent(process: CurrentProcess): boolean {
-  return process === current;
-}
-
 /**
  * Runs an event handler as the given simulated process. The process remains current afterwards, so
  * that its `process.nextTick` and promise callbacks are attributed to it too. The caller must call

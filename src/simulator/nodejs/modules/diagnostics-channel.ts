@@ -1,6 +1,6 @@
 import diagnostics, { type Channel, type TracingChannelCollection } from 'node:diagnostics_channel';
 import { getOrCreate } from '../../../base/multimap.ts';
-import { isCurrent } from '../current.ts';
+import { isCurrentProcess } from '../current.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 
@@ -38,7 +38,7 @@ function createChannel(simProcess: SimProcess, name: Name): Channel {
   const shared = diagnostics.channel(name);
   const own = diagnostics.channel(Symbol());
   const forward = (message: unknown): void => {
-    if (isCurrent(simProcess)) {
+    if (isCurrentProcess(simProcess)) {
       own.publish(message);
     }
   };
