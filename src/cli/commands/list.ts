@@ -33,13 +33,13 @@ const systems: readonly ListItem[] = [
 
 /** Describes the options of the built-in workloads, which share their names. */
 const workloadOptions: Readonly<Record<string, string>> = {
-  keys: 'number of keys in use at a time',
+  keys: 'number of keys (in long-fork, groups of keys) in use at a time',
   operations: 'number of operations after which a key is replaced with a new one',
   writes: 'number of writes after which a key is replaced with a new one',
   length: 'maximum number of reads and writes in a transaction',
   reads: 'number of additional linearizable reads for every nine broadcasts',
   changes: 'maximum number of keys that one update changes',
-  quantity: 'number of units with which an item is created',
+  quantity: 'maximum number of units with which an item is created',
 };
 
 /** The items of each topic. */

@@ -52,7 +52,7 @@ function addCrashPointsCommand(command: Command, exit: Exit): void {
   const timeLimit = {
     ...timeLimitMs,
     description: 'how long clients and power cuts may run',
-    defaultDescription: `${secondsPerPoint} for each point`,
+    defaultDescription: `${secondsPerPoint} s for each crash point`,
   };
 
   const crashPoints = command.command('crash-points');

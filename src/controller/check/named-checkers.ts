@@ -94,7 +94,7 @@ export const namedCheckers: readonly NamedChecker[] = [
   },
   {
     name: 'list-append',
-    summary: 'runs transactions that read and append to lists show no forbidden anomaly',
+    summary: 'transactions that read and append to lists show no forbidden anomaly',
     functions: ['txn'],
     options: ['partial', 'consistencyModels', 'anomalies', 'timeMs'],
     checker: (request) => independently(listAppendChecker(request)),
@@ -102,7 +102,7 @@ export const namedCheckers: readonly NamedChecker[] = [
   },
   {
     name: 'rw-register',
-    summary: 'runs transactions that read and write registers show no forbidden anomaly',
+    summary: 'transactions that read and write registers show no forbidden anomaly',
     functions: ['txn'],
     options: ['initial', 'partial', 'consistencyModels', 'anomalies', 'timeMs'],
     checker: (request) => independently(rwRegisterChecker(request)),

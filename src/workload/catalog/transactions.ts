@@ -28,7 +28,7 @@ export const transactionTraits: OperationTraits = { access: 'transaction', decli
  */
 export const append: Workload<ListClient> = {
   name: 'append',
-  summary: "transactions that read and append to lists; checks the system's consistency model",
+  summary: "runs transactions that read and append to lists; checks the system's consistency model",
   options: defaults,
   start: (context) => new TransactionRun(context, 'append'),
   operations: {
@@ -48,7 +48,7 @@ export const append: Workload<ListClient> = {
  */
 export const rwRegister: Workload<TransactionClient> = {
   name: 'rw-register',
-  summary: "transactions that read and write registers; checks the system's consistency model",
+  summary: "runs transactions that read and write registers; checks the system's consistency model",
   options: defaults,
   start: (context) => new TransactionRun(context, 'w'),
   operations: {
