@@ -90,13 +90,9 @@ export async function loadStoredCode(
   );
   if (hasOnlyBuiltInNemeses) {
     const remedy = 'Omit it. The run is repeated with its own faults.';
-    throw new UsageError(
-      'bad-option',
-      "--nemesis takes only the modules of the modules of the run's user-defined nemeses",
-      {
-        remedy,
-      },
-    );
+    throw new UsageError('bad-option', "--nemesis takes only the modules of the run's user-defined nemeses", {
+      remedy,
+    });
   }
 
   const code = { ...(await loadCode(values)), environment };
