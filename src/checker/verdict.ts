@@ -59,6 +59,11 @@ export interface CheckerResult {
    * these in `findings` only.
    */
   readonly marks?: Readonly<Record<string, readonly number[]>> | undefined;
+  /**
+   * A run is checked after each round of final reads, and the first invalid result is reported.
+   * These are the other rounds that were not valid, with the kinds of their anomalies.
+   */
+  readonly otherRounds?: readonly (Pick<CheckerResult, 'valid' | 'stats'> & { readonly kinds: readonly string[] })[];
   /** Counts and other facts for the report. */
   readonly stats?: Readonly<Record<string, unknown>>;
 }

@@ -73,9 +73,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     missedCases: describeMissedCases(results),
     // A scripted run, such as a shrunk one, has few faults by design, so its gaps are not listed.
     notTested:
-      test.options.script === null
-        ? [...untestedSituations(run, missed), ...kinds.map((kind) => `${kind} faults`), ...unlistedGap]
-        : [],
+      test.options.script === null ? [...untestedSituations(run, missed), ...kinds.map(faultGap), ...unlistedGap] : [],
     nextCommand: nextCommand(test, kinds),
   };
 }
@@ -174,17 +172,25 @@ const violatedGuarantees: ReadonlyMap<string, string> = new Map([
 /**
  * Splits the result of the total-order checker into three guarantees: total order, linearizability
  * and convergence. If one is violated, the others are shown as passed only if the order is intact
- * and every node's log was read to its end.
+ * and every node's log was read to its end, in every round of final reads.
  */
 function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
-  const { valid, reason, anomalies, unlisted = {}, stats = {} } = check;
+  const { valid, reason, anomalies, unlisted = {}, stats = {}, otherRounds = [] } = check;
   const violations = new Map<string, string[]>();
+  const guaranteeOf = (kind: string): string => violatedGuarantees.get(kind) ?? 'total-order';
   for (const kind of new Set(anomalies.map((anomaly) => anomaly.kind))) {
     const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
-    addToList(violations, violatedGuarantees.get(kind) ?? 'total-order', countAnomalies(kind, count));
+    addToList(violations, guaranteeOf(kind), countAnomalies(kind, count));
+  }
+  const laterKinds = [...new Set(otherRounds.flatMap(({ kinds }) => kinds))];
+  for (const name of laterKinds.map(guaranteeOf).filter((guarantee) => !violations.has(guarantee))) {
+    const kinds = laterKinds.filter((kind) => guaranteeOf(kind) === name);
+    violations.set(name, [`violated later in the run (anomalies: ${kinds.join(', ')})`]);
   }
 
-  const isComplete = valid !== 'unknown' && stats['missing'] === 0 && stats['acknowledged'] !== 0;
+  const isComplete = [check, ...otherRounds].every(
+    (round) => round.valid !== 'unknown' && round.stats?.['missing'] === 0 && round.stats['acknowledged'] !== 0,
+  );
   const line = (name: string, text: string): CheckLine => {
     const found = violations.get(name);
     if (found !== undefined) {
@@ -196,11 +202,10 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[])
     if (valid === true || isComplete) {
       return { outcome: true, name, text };
     }
-    return {
-      outcome: 'unknown',
-      name,
-      text: valid === false ? 'no violation was found, but some logs are incomplete' : reason,
-    };
+    if (valid === false) {
+      return { outcome: 'unknown', name, text: 'no violation was found, but some logs are incomplete' };
+    }
+    return { outcome: 'unknown', name, text: name === 'total-order' ? reason : 'no verdict, for the same reason' };
   };
 
   const nodes = plural(Number(stats['nodes']), 'node');
@@ -327,6 +332,18 @@ const maxNamedGaps = 4;
 
 /** Names the first few things that were not tested, and the command that tests more. */
 export function describeNotTested({ notTested, nextCommand }: Pick<RunDigest, 'notTested' | 'nextCommand'>): string {
-  const rest = notTested.length > maxNamedGaps ? [`and ${plural(notTested.length - maxNamedGaps, 'other gap')}`] : [];
-  return `${[...notTested.slice(0, maxNamedGaps), ...rest].join(', ')}; try \`${nextCommand}\``;
+  const kinds = nodeNemesisKinds.map(({ name }) => name).filter((kind) => notTested.includes(faultGap(kind)));
+  const others = notTested.filter((gap) => !kinds.map(faultGap).includes(gap));
+  const unnamed = others.length - maxNamedGaps;
+  const parts = [
+    ...others.slice(0, maxNamedGaps),
+    kinds.length > 0 && faultGap(formatList(kinds)),
+    unnamed > 0 && `the report lists ${unnamed} more`,
+    `try \`${nextCommand}\``,
+  ];
+  return parts.filter((part) => part !== false).join('; ');
+}
+
+function faultGap(kinds: string): string {
+  return `${kinds} faults`;
 }

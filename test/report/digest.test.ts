@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { digestOf } from '../../src/report/digest.ts';
+import { atEachFinalState } from '../../src/checker/health/final-restart.ts';
+import type { CheckerResult } from '../../src/checker/verdict.ts';
+import { describeNotTested, digestOf } from '../../src/report/digest.ts';
 import { validRun } from './fixture-run.ts';
 
 it('suggests a command for the same system and workload, with other faults and seeds', () => {
@@ -20,6 +22,16 @@ it('says which untested faults no seed would inject', () => {
   );
 });
 
+function totalOrder(valid: CheckerResult['valid'], kinds: readonly string[], missing = 0): CheckerResult {
+  const anomalies = kinds.map((kind) => ({ kind, sentence: '', operations: [] }));
+  return { valid, reason: 'the reason', anomalies, stats: { acknowledged: 9, nodes: 3, endReads: 9, missing } };
+}
+
+function linesOf(check: CheckerResult) {
+  const run = validRun(1);
+  return digestOf({ ...run, results: { ...run.results, checkers: { 'total-order': check } } }).checks;
+}
+
 it.each([
   [true, [], 0, [true, true, true]],
   ['unknown', [], 0, ['unknown', 'unknown', 'unknown']],
@@ -30,11 +42,30 @@ it.each([
 ] as const)(
   'lists the same guarantees if the verdict is %s, with %j and %i unread',
   (valid, kinds, missing, outcomes) => {
-    const run = validRun(1);
-    const anomalies = kinds.map((kind) => ({ kind, sentence: '', operations: [] }));
-    const check = { valid, reason: '', anomalies, stats: { acknowledged: 9, nodes: 3, endReads: 9, missing } };
-    const { checks } = digestOf({ ...run, results: { ...run.results, checkers: { 'total-order': check } } });
+    const checks = linesOf(totalOrder(valid, kinds, missing));
     expect(checks.map(({ name }) => name)).toEqual(['total-order', 'linearizability', 'convergence']);
     expect(checks.map(({ outcome }) => outcome)).toEqual(outcomes);
   },
 );
+
+it.each([
+  [['stale-read'], 0, [true, false, true]],
+  [['stale-read', 'lost'], 0, [false, false, 'unknown']],
+  [['stale-read'], 5, ['unknown', false, 'unknown']],
+])('passes only what also held after the final restart, with %j and %i unread', (kinds, missing, outcomes) => {
+  const check = atEachFinalState(
+    (history) => (history.length === 0 ? totalOrder(false, ['stale-read']) : totalOrder(false, kinds, missing)),
+    false,
+  );
+  const result = check([{ index: 0, type: 'invoke', process: 'nemesis', f: 'final-restart', value: ['n1'] }]);
+  expect(linesOf(result).map(({ outcome }) => outcome)).toEqual(outcomes);
+});
+
+it('gives the reason for an unknown verdict once', () => {
+  expect(linesOf(totalOrder('unknown', [])).filter(({ text }) => text === 'the reason')).toHaveLength(1);
+});
+
+it('names the untested kinds of faults together', () => {
+  const notTested = ['snapshots', 'pause faults', 'kill faults'];
+  expect(describeNotTested({ notTested, nextCommand: 'run' })).toBe('snapshots; pause and kill faults; try `run`');
+});

@@ -4,7 +4,7 @@
 import { isEvent, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
-import type { Validity } from '../verdict.ts';
+import type { CheckerResult, Validity } from '../verdict.ts';
 
 const killAdvice =
   "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.";
@@ -43,16 +43,17 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
     const earlier = ends.map((index) => checker(history.slice(0, index)));
     const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);
     const decisive = firstThatIs(false) ?? firstThatIs('unknown') ?? whole;
+    const result = withOtherRounds(decisive, [...earlier, whole]);
     const untilRestart = earlier.slice(0, ends.indexOf(finalRestartIndex(history)) + 1);
     if (untilRestart.includes(decisive) || untilRestart.at(-1)?.valid !== true) {
-      return decisive;
+      return result;
     }
 
     const isPowerCut = hasFinalPowerCut(history);
     const advice = isPowerCut ? powerAdvice : killAdvice;
     const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;
     return {
-      ...decisive,
+      ...result,
       anomalies: decisive.anomalies.map((each) => ({
         ...each,
         sentence: explain(each.sentence),
@@ -60,4 +61,16 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
       })),
     };
   };
+}
+
+/** Records what the other rounds found, so that no summary passes a guarantee that they refute. */
+function withOtherRounds(decisive: CheckerResult, rounds: readonly CheckerResult[]): CheckerResult {
+  const otherRounds = rounds
+    .filter((round) => round !== decisive && round.valid !== true)
+    .map(({ valid, anomalies, stats = {} }) => ({
+      valid,
+      kinds: [...new Set(anomalies.map(({ kind }) => kind))],
+      stats,
+    }));
+  return decisive.valid === false && otherRounds.length > 0 ? { ...decisive, otherRounds } : decisive;
 }
