@@ -20,11 +20,11 @@ import {
   Tooltip,
   type TooltipCallbacks,
 } from 'chart.js';
-import { formatDuration } from '../base/format.ts';
 import { cssPixels, cssVariable, lighten, translucent } from './colours.ts';
 import { byId } from './dom.ts';
 import { enablePrintMode } from './print.ts';
 import { logarithmicRange, logarithmicTicks } from './ticks.ts';
+import { formatLatency } from './time-format.ts';
 
 Chart.register(BarController, BarElement, LineController, LineElement, PointElement, ScatterController);
 Chart.register(CategoryScale, LinearScale, LogarithmicScale, Tooltip);
@@ -133,7 +133,7 @@ export function logarithmicAxis(values: readonly (number | null)[]): Axis {
     type: 'logarithmic',
     min,
     max,
-    ticks: { callback: (ms) => formatDuration(Number(ms) * 1e6) },
+    ticks: { callback: (ms) => formatLatency(Number(ms)) },
     afterBuildTicks: (scale) => {
       scale.ticks = logarithmicTicks(min, max).map((value) => ({ value }));
     },

@@ -22,7 +22,7 @@ import { buildTimeline } from './timeline/timeline.ts';
  * that `raft-chaos run` did not record.
  */
 export function renderHistoryReport(history: ImportedHistory): string {
-  // A page without a time axis has only the list of operations, which quotes the file's times.
+  // Times that are too small to be nanoseconds are hidden from the sections that speak of seconds.
   const hasTimes = hasMeasurableTimes(history.results.stats);
   const input = hasTimes ? history : { ...history, operations: history.operations.map(({ time: _, ...rest }) => rest) };
   const { name, format, command, results, operations, warnings, shrunkFrom } = input;
@@ -31,10 +31,13 @@ export function renderHistoryReport(history: ImportedHistory): string {
   const findings = findingsSection(input, timeline);
   const checks = checksSection(results, noteList('Warnings about the file', warnings));
 
-  const rows = operationsPanel(input, name);
+  const drawn = hasTimes ? history : inFileUnits(history);
+  const axis = drawn?.isUnitless ? buildTimeline(drawn) : timeline;
+  const rows = operationsPanel(drawn ?? input, name);
   const details = html`<div id="panels">${rows}</div>`;
-  const faultsAndCharts = [faultsSection(input, timeline), chartsSection(results, pairs, timeline)];
-  const timed = html`${overview(timeline, results.outages)}
+  const charts = chartsSection(results, drawn?.isUnitless ? clientOperations(drawn.operations) : pairs, axis);
+  const faultsAndCharts = [hasTimes && faultsSection(input, timeline), charts];
+  const timed = html`${overview(axis, results.outages)}
 ${results.valid === true ? [faultsAndCharts, details] : [details, faultsAndCharts]}`;
   const notice =
     shrunkFrom !== undefined &&
@@ -46,11 +49,30 @@ ${results.valid === true ? [faultsAndCharts, details] : [details, faultsAndChart
     body: html`${verdictHeader(input, name, [`format ${format}`, plural(clientCount(pairs), 'client')])}
 ${notice}
 ${findings ?? checks}
-${hasTimes ? timed : rows}
+${drawn === null ? rows : timed}
 ${findings !== null && checks}
 ${statisticsSection(input, pairs)}
 <section id="reproduce" aria-labelledby="again"><h2 id="again">Reproduce</h2>${copyableCommand('command', 'again', command)}</section>`,
     footer: 'Written by raft-chaos. Operations are numbered from 0 in the order of the history.',
-    script: hasTimes ? 'report' : 'history',
+    script: drawn === null ? 'history' : 'report',
   });
+}
+
+/**
+ * Stretches a history so that the time axis shows the file's own numbers. Returns null if the file
+ * has no times, or if they are not small numbers that count from its start.
+ */
+function inFileUnits(history: ImportedHistory): ImportedHistory | null {
+  const { operations, results } = history;
+  const { time: last = 0, fileTime } = operations.findLast(({ time }) => time !== undefined) ?? {};
+  if (last === 0 || last >= 1e6 || last !== Number(fileTime)) {
+    return null;
+  }
+  const faults = results.faults.map((fault) => ({
+    ...fault,
+    startTime: fault.startTime * 1e9,
+    ...(fault.endTime !== undefined && { endTime: fault.endTime * 1e9 }),
+  }));
+  const stretched = operations.map((each) => (each.time === undefined ? each : { ...each, time: each.time * 1e9 }));
+  return { ...history, isUnitless: true, operations: stretched, results: { ...results, faults } };
 }

@@ -10,6 +10,11 @@ import type { RunSteps } from './explanation/diagram-data.ts';
 export interface AnalyzedHistory {
   readonly results: Results;
   readonly operations: readonly Operation[];
+  /**
+   * Set if the unit of a file's times is unknown. Each unit has then been stretched to a second,
+   * and times are shown as bare numbers.
+   */
+  readonly isUnitless?: boolean;
 }
 
 /** A checked history that was imported from a file rather than recorded by `raft-chaos run`. */

@@ -32,6 +32,7 @@ const PAGES = {
   hostile: renderReport(reportInput(hostileRun(HOSTILE))),
   oneWay: renderReport(reportInput(oneWayRun())),
   stale: renderHistoryReport(staleHistory()),
+  unitless: renderHistoryReport(unitlessHistory()),
   empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
   nightly: renderNightlyReport(failingNightly(), pastNightlyRuns()),
   hostileNightly: renderNightlyReport(hostileNightly(HOSTILE), pastNightlyRuns(hostileNightly(HOSTILE))),
@@ -51,6 +52,13 @@ function staleHistory(): ImportedHistory {
   const operations = recorded(...writes, ok('read', 7));
   const results = analyzeHistory(operations, { linearizability: checkRegister });
   return { name: 'stale.jsonl', format: 'jsonl', command: 'raft-chaos check', warnings: [], results, operations };
+}
+
+/** The file's times are 0, 10, 20 and so on. */
+function unitlessHistory(): ImportedHistory {
+  const history = staleHistory();
+  const operations = history.operations.map((each) => ({ ...each, time: each.index * 10, fileTime: each.index * 10 }));
+  return { ...history, operations, results: analyzeHistory(operations, { linearizability: checkRegister }) };
 }
 
 describe.skipIf(chromiumPath === false)('the report in a browser', () => {
@@ -87,6 +95,14 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     for (const id of ['throughput', 'latency', 'quantiles']) {
       expect(await distinctColours(page, id)).toBeGreaterThan(20);
     }
+  });
+
+  it('draws unitless times as the file has them', async () => {
+    const { page } = await open('unitless', 1280);
+    await page.selectOption('#view', { index: 1 });
+    await expect.poll(() => page.textContent('#shown')).toBe('time 1010');
+    expect(await distinctColours(page, 'latency')).toBeGreaterThan(10);
+    expect(await page.textContent('#operations')).not.toMatch(/\d m?s\b/);
   });
 
   it('draws the trends of recent nightly runs', async () => {

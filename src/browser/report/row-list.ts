@@ -1,5 +1,6 @@
 import { type Content, type Html, html } from '../../report/html.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';
+import { formatRowTime } from '../time-format.ts';
 
 /**
  * The number of rows that are rendered at a time, called the *window*. When the user scrolls near
@@ -123,7 +124,7 @@ export class RowList {
     const isCursor = position === this.#cursor;
     const { time, note, cells } = row;
     const cell = (column: string): Html => html`<td class="is-${column}">${this.#cell(row, column)}</td>`;
-    const timePrefix = time !== null ? `${formatTime(time)} · ` : null;
+    const timePrefix = time !== null ? `${formatRowTime(time)} · ` : null;
     const content =
       note === undefined
         ? this.#columns.map(cell)
@@ -135,7 +136,7 @@ export class RowList {
   #cell({ time, end, cells }: Row, column: string): Content {
     const value = cells[column] ?? '';
     if (column === 'time' && value === '') {
-      return time === null ? 'unknown' : formatTime(time);
+      return time === null ? 'unknown' : formatRowTime(time);
     }
     if (column === 'outcome') {
       return html`<span class="type ${value}">${value}</span>`;
@@ -152,10 +153,6 @@ export class RowList {
     const active = this.#faults.filter(({ from, to }) => from <= (end ?? time) && time <= (to ?? time));
     return abbreviate(active.map(({ id }) => id));
   }
-}
-
-function formatTime(seconds: number): string {
-  return `${seconds.toFixed(3)} s`;
 }
 
 function abbreviate(labels: readonly string[]): string {

@@ -4,6 +4,7 @@
 import { formatCount, plural } from '../../base/format.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';
 import { unpack } from '../dom.ts';
+import { formatRowTime } from '../time-format.ts';
 import { RowList } from './row-list.ts';
 import { currentSelection, onSelect, type Selection, select, setUrlParameters, urlParameters } from './selection.ts';
 
@@ -48,7 +49,7 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
     const count = rows.filter(({ note }) => note === undefined).length;
     const isRestricted = range !== null || tests.length > 0;
     const share = isRestricted ? `${formatCount(count)} of ` : '';
-    const period = range === null ? '' : `, from ${range[0].toFixed(3)} s to ${range[1].toFixed(3)} s`;
+    const period = range === null ? '' : `, from ${formatRowTime(range[0])} to ${formatRowTime(range[1])}`;
     const scope = data.rows.some(({ note }) => note === 'gap') ? ' in this page' : '';
     output.textContent = `${share}${plural(entries.length, data.noun)}${scope}${period}`;
     showAll.hidden = !isRestricted;

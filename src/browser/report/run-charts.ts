@@ -1,5 +1,4 @@
 import type { Plugin, TooltipItem } from 'chart.js';
-import { formatDuration, formatSeconds } from '../../base/format.ts';
 import { type LatencyPoint, outcomes, outcomeWord, quantileNames } from '../../report/page-data.ts';
 import {
   type ChartKind,
@@ -11,6 +10,7 @@ import {
   type Series,
 } from '../charts.ts';
 import { onClick } from '../dom.ts';
+import { formatLatency, formatMoment, formatRate } from '../time-format.ts';
 import { data } from './data.ts';
 import { enablePointer } from './drag.ts';
 import { overlay } from './overlay.ts';
@@ -86,7 +86,7 @@ function drawThroughput(): void {
     series,
     plugins: [wideBars],
     y: { stacked: true, beginAtZero: true, ticks: { maxTicksLimit: 6 } },
-    tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${parsed.y} ops/s` },
+    tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${formatRate(parsed.y)}` },
   });
 }
 
@@ -116,7 +116,7 @@ function drawLatency(): void {
         const [time = 0, ms = 0, index, description] = latencyPoint(datasetIndex, dataIndex) ?? [];
         return [
           `#${index} ${description}`,
-          `${dataset.label} after ${formatLatency(ms)}, invoked at ${formatSeconds(time)}`,
+          `${dataset.label} after ${formatLatency(ms)}, invoked at ${formatMoment(time)}`,
         ];
       },
     },
@@ -188,9 +188,5 @@ function formatBucket([item]: readonly TooltipItem<ChartKind>[]): string {
   const middle = item?.parsed.x ?? null;
   return middle === null
     ? ''
-    : `${formatSeconds(middle - data.bucket / 2)} to ${formatSeconds(middle + data.bucket / 2)}`;
-}
-
-function formatLatency(ms: number | null): string {
-  return formatDuration((ms ?? 0) * 1e6);
+    : `${formatMoment(middle - data.bucket / 2)} to ${formatMoment(middle + data.bucket / 2)}`;
 }

@@ -1,11 +1,11 @@
 // The time cursor and the zoom. The timeline, the nodes' lanes and the charts all show the selected
 // range, at the same scale. Times are in seconds since the start of the run.
 
-import { formatSeconds } from '../../base/format.ts';
 import { html } from '../../report/html.ts';
 import { charts } from '../charts.ts';
 import { byId, onClick } from '../dom.ts';
 import { linearTicks } from '../ticks.ts';
+import { formatMoment } from '../time-format.ts';
 import { data } from './data.ts';
 import { enablePointer } from './drag.ts';
 import { selectLink } from './navigation.ts';
@@ -161,7 +161,7 @@ function describeCursor(at: number | null, item: string | null): string {
   // Name the anomaly's kind only if it has no id such as `A1`. Otherwise the menu shows the kind.
   const kind = tick !== undefined && isOperation ? ` ${tick.kind}` : '';
   const count = tick === undefined || tick.count === 1 ? '' : `, first of ${tick.count}`;
-  return `${formatSeconds(at)}${operation}${kind}${count}`;
+  return `${formatMoment(at)}${operation}${kind}${count}`;
 }
 
 function setAll(selector: string, attributes: Readonly<Record<string, string>>): void {

@@ -49,7 +49,7 @@ export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const source: RowSource = {
     noun: 'operation',
     times: pairs.map(({ invocation }) => seconds(invocation.time)),
-    rowAt: (position) => operationRow(pairs[position]!, labels),
+    rowAt: (position) => operationRow(pairs[position]!, labels, history.isUnitless),
     cited: operationPositions(pairs, new Set(citedIndices(history.results))),
     notable: operationPositions(pairs, new Set(labels.keys())),
     faults,
@@ -86,11 +86,12 @@ function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, 
   return labels;
 }
 
-function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>): Row {
+function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>, isUnitless = false): Row {
   const { invocation, completion, outcome, latencyNs } = pair;
   const indices = indicesOf(pair);
   const shortName = (value: string | number = ''): string => truncateText(String(value), maxNameLength);
   const error = completion?.error;
+  const formatLatency = isUnitless ? (ns: number) => String(Math.round(ns / 1e9)) : formatDuration;
   return {
     items: indices.map((index) => `op${index}`),
     time: seconds(invocation.time),
@@ -98,7 +99,7 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
     cells: {
       number: indices.map((index) => `#${index}`).join(', '),
       ...(invocation.fileTime !== undefined && { time: shortName(invocation.fileTime) }),
-      duration: latencyNs === null ? '' : formatDuration(latencyNs),
+      duration: latencyNs === null ? '' : formatLatency(latencyNs),
       client: shortName(sessionOf(invocation)),
       node: shortName(nodeOf(pair)),
       f: shortName(invocation.f),

@@ -29,10 +29,12 @@ export function chartsSection(results: Results, pairs: readonly ClientOperation[
   };
 
   const perInterval = scatter.total / data.throughput.ok.length;
-  const intervals = `in intervals of ${formatDuration(timeline.bucketNs)}`;
+  const { isUnitless, bucketNs } = timeline;
+  const unit = isUnitless ? 'time unit of the file' : 'second';
+  const intervals = `in intervals of ${isUnitless ? bucketNs / 1e9 : formatDuration(bucketNs)}`;
   const throughputChart =
     perInterval >= minPerInterval.throughput
-      ? chart('throughput', 'Throughput', `completions per second, ${intervals}`, outcomes)
+      ? chart('throughput', 'Throughput', `completions per ${unit}, ${intervals}`, outcomes)
       : null;
   const latencyChart =
     scatter.total === 0 ? noChartsNote : chart('latency', 'Latency per operation', sampleNote(scatter), outcomes);

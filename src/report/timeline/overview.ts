@@ -19,14 +19,15 @@ const maxFullRows = 3;
  * nodes' lanes below it share its time axis, whose labels the page's script writes.
  */
 export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
-  const { endNs, bands, ticks } = timeline;
+  const { endNs, bands, ticks, isUnitless } = timeline;
+  const unit = isUnitless ? 'file units' : 'seconds';
   const rows = bands.reduce((count, { row }) => Math.max(count, row + 1), 0);
   const faultHeight = rowHeight * Math.min(1, maxFullRows / rows);
 
   // Each anomaly is a tick mark. There may be a thousand, so they share one SVG path.
   const lines = ticks.map(({ atNs }) => `M${percent(atNs, endNs)} 0v1`).join('');
   const anomalies = html`<svg viewBox="0 0 100 1" preserveAspectRatio="none"><path class="ticks" d="${lines}"/></svg>`;
-  const faultBars = bands.map((band) => faultBar(band, faultHeight, endNs));
+  const faultBars = bands.map((band) => faultBar(band, faultHeight, timeline));
   const outageBars = outages.map((outage) => outageBar(outage, endNs));
 
   const anomalyLane = ticks.length > 0 ? lane('anomalies', rowHeight, anomalies) : null;
@@ -35,9 +36,9 @@ export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   const emptyLane = ticks.length + rows + outages.length === 0 ? lane('no faults', rowHeight, null) : null;
   const sliderValues = html`aria-valuemin="0" aria-valuemax="${endNs / 1e9}" aria-valuenow="0"`;
 
-  return html`<section id="timeline" aria-label="Timeline">${toolbar(timeline)}
-<div class="lanes" id="overview" role="slider" tabindex="0" aria-label="Time cursor, in seconds" ${sliderValues}>
-<div class="lane axis-row"><div class="lane-name">seconds</div><svg id="axis" class="plot" height="18" aria-hidden="true"></svg></div>
+  return html`<section id="timeline" aria-label="Timeline"${isUnitless === true && html` data-unitless`}>${toolbar(timeline)}
+<div class="lanes" id="overview" role="slider" tabindex="0" aria-label="Time cursor, in ${unit}" ${sliderValues}>
+<div class="lane axis-row"><div class="lane-name">${unit}</div><svg id="axis" class="plot" height="18" aria-hidden="true"></svg></div>
 ${anomalyLane}
 ${faultLane}
 ${outageLane}
@@ -51,9 +52,10 @@ function lane(name: string, height: number, content: Content): Html {
   return html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`;
 }
 
-function faultBar(band: FaultSpan, height: number, endNs: number): Html {
+function faultBar(band: FaultSpan, height: number, { endNs, isUnitless }: Timeline): Html {
   const { fault, id, fromNs, toNs, row, colour } = band;
-  const title = `${id} ${fault.nemesis} ${fault.description}: ${faultPeriod(fault)}, ${describeEffect(fault)}`;
+  const period = isUnitless ? `from time ${fromNs / 1e9}` : faultPeriod(fault);
+  const title = `${id} ${fault.nemesis} ${fault.description}: ${period}, ${describeEffect(fault)}`;
   // A row that has been made thinner has no room for a label.
   const caption =
     height === rowHeight

@@ -146,5 +146,5 @@ function milliseconds(ns: number): number {
 }
 
 function rounded(value: number): number {
-  return Math.round(value * 100) / 100;
+  return value < 1 ? Number(value.toPrecision(2)) : Math.round(value * 100) / 100;
 }

@@ -14,6 +14,8 @@ import type { AnalyzedHistory } from '../input.ts';
  * since the start of the run.
  */
 export interface Timeline {
+  /** See `AnalyzedHistory.isUnitless`. */
+  readonly isUnitless?: boolean | undefined;
   readonly endNs: number;
   /** The length of the intervals in which operations are counted. */
   readonly bucketNs: number;
@@ -98,6 +100,7 @@ export function buildTimeline(run: AnalyzedHistory): Timeline {
   const endNs = Math.max(1, Math.ceil(lastNs / bucketNs)) * bucketNs;
   const marks = placeAnomalies(run);
   return {
+    isUnitless: run.isUnitless,
     endNs,
     bucketNs,
     bands: placeFaults(run.results.faults, endNs),
