@@ -3,6 +3,7 @@
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
 import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
+import { describeVerdicts } from '../checker/figures.ts';
 import { faultTitle } from '../checker/health/faults.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
 import type { RunsResult, SeriesResult } from './run.ts';
@@ -76,8 +77,13 @@ function summarizeSeries(series: SeriesResult, fallback = { summary: '', seed: 0
 }
 
 function summarizeSwarm(swarm: SwarmResult): Summary {
-  const verdicts = `${swarm.valid} valid, ${swarm.invalid} invalid, ${swarm.unknown} unknown`;
-  const counts = `${swarm.completed} of ${swarm.requested} runs: ${verdicts}.`;
+  const verdicts = describeVerdicts({
+    valid: swarm.valid,
+    invalid: swarm.invalid,
+    'without a verdict': swarm.unknown,
+    'ended by an error': swarm.failed,
+  });
+  const counts = `${swarm.completed} of ${swarm.requested} runs${verdicts && `: ${verdicts}`}.`;
 
   // A swarm stores only some of its runs, so a failure may be known from `notValid` alone.
   const failure = swarm.notValid.find((run) => run.valid !== 'unknown');

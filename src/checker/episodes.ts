@@ -146,8 +146,13 @@ function caughtUpNs({ hit, healedNs }: Group, afterStop: readonly Reaction[]): n
   return hit.length === 0 ? never : Math.max(healedNs, ...hit.map((node) => timeOf(node)?.time ?? never));
 }
 
-function kindOf({ nemesis, verb, effects = [] }: FaultRecord): string {
-  return [nemesis, verb, ...effects.map((effect) => (effect.kind === 'cut' ? effect.shape : effect.kind))].join();
+function kindOf({ nemesis, verb, effective, effects = [] }: FaultRecord): string {
+  return [
+    nemesis,
+    verb,
+    effective,
+    ...effects.map((effect) => (effect.kind === 'cut' ? effect.shape : effect.kind)),
+  ].join();
 }
 
 function titleOf(first: FaultRecord, hardCase: HardCaseRecord | undefined): string {

@@ -46,3 +46,10 @@ export function describeLatency(stats: HistoryStats): string | null {
     .map(([name, ns]) => `${name} ${formatDuration(ns)}`)
     .join(', ');
 }
+
+/** Formats the counts of runs that are not zero, such as `3 valid, 1 invalid`. */
+export function describeVerdicts(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .flatMap(([verdict, count]) => (count === 0 ? [] : `${formatCount(count)} ${verdict}`))
+    .join(', ');
+}

@@ -3,7 +3,7 @@
 
 import { formatElapsed, plural } from '../base/format.ts';
 import { formatWait } from '../checker/episodes.ts';
-import type { EndedEpisode } from '../controller/episode-feed.ts';
+import { type EndedEpisode, maxHoldNs } from '../controller/episode-feed.ts';
 import type { Terminal } from './terminal.ts';
 
 /** If more episodes than this arrive at once, only those with the longest outages are printed. */
@@ -24,7 +24,8 @@ export class EpisodePrinter {
     this.#terminal = terminal;
   }
 
-  add(episodes: readonly EndedEpisode[]): void {
+  /** `nowNs` is the time since the start of the run. */
+  add(episodes: readonly EndedEpisode[], nowNs: number): void {
     if (episodes.length > maxEpisodes) {
       this.flush();
       this.#printWorst(episodes);
@@ -39,12 +40,19 @@ export class EpisodePrinter {
         this.#print(episode);
       }
     }
+    if (nowNs - (this.#row[maxRepeats]?.startNs ?? nowNs) >= maxHoldNs) {
+      this.#printRepeats();
+    }
   }
 
   /** Prints the repeats that have been held back. */
   flush(): void {
-    const repeats = this.#row.slice(maxRepeats);
+    this.#printRepeats();
     this.#row = [];
+  }
+
+  #printRepeats(): void {
+    const repeats = this.#row.splice(maxRepeats);
     if (repeats.length > 0) {
       this.#print(repeats.length === 1 ? repeats[0]! : summarize(repeats));
     }

@@ -47,7 +47,7 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
           announcePhase(terminal, event);
         }
         if (!isSwarm) {
-          episodes.add(event.episodes);
+          episodes.add(event.episodes, event.elapsedMs * 1e6);
         }
         if (event.phase === 'collecting logs') {
           episodes.flush();

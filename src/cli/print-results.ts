@@ -9,7 +9,7 @@ import { exitStatus } from '../api/status.ts';
 import { type SwarmResult, shownRunOf } from '../api/swarm.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { formatCount, formatDuration, plural } from '../base/format.ts';
-import { describeOutcomes } from '../checker/figures.ts';
+import { describeOutcomes, describeVerdicts } from '../checker/figures.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
 import { groupBySignature, oftenOccursWith } from '../controller/signature.ts';
@@ -127,12 +127,6 @@ export function describeCounts({
   return `${total}: ${verdicts}; simulated in ${formatDuration(seconds * 1e9)}, at ${plural(perMinute, 'run')} a minute`;
 }
 
-function describeVerdicts(counts: Readonly<Record<string, number>>): string {
-  return Object.entries(counts)
-    .flatMap(([verdict, count]) => (count === 0 ? [] : `${formatCount(count)} ${verdict}`))
-    .join(', ');
-}
-
 function swarmNotes(swarm: SwarmResult): Note[] {
   const { status, notValid } = swarm;
   const notes: Note[] = [
@@ -247,7 +241,7 @@ function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, not
 
 function printFailureGroups(terminal: Terminal, invalid: readonly SwarmRunResult[]): void {
   for (const { signature, runs } of groupBySignature(invalid)) {
-    terminal.printRow(false, `seed ${runs[0]!.seed}`, signature.title);
+    terminal.printWrappedRow(false, `seed ${runs[0]!.seed}`, signature.title);
     printVerbatim(terminal, 'signature', describeSignature(signature.id));
     const companions = oftenOccursWith(signature.id, invalid).map((id) => `\noften occurs with ${id}`);
     printNotes(terminal, [

@@ -61,11 +61,14 @@ export class Terminal {
    * line. `valid` is null if the run was not checked.
    */
   printRow(valid: Validity | null, name: string, summary: string): void {
-    const word = valid === null ? '-' : styled(valid, 'word');
-    const padding = ' '.repeat('INVALID'.length - widthOf(word));
-    const label = `  ${word}${padding}  ${escapeControl(name)}  `;
+    const label = rowLabel(valid, name);
     const firstLine = escapeControl(summary.replace(/\r?\n.*/s, ''));
     this.#writeLine(process.stdout, label + truncate(firstLine, terminalWidth() - widthOf(label)));
+  }
+
+  /** Prints a row like `printRow`, but wraps the text instead of cutting it. */
+  printWrappedRow(valid: Validity, name: string, text: string): void {
+    this.#writeLine(process.stdout, wrapAfterLabel(rowLabel(valid, name), text));
   }
 
   /**
@@ -193,6 +196,12 @@ function breakLine(line: string, columns: number): string[] {
   const { default: wrapAnsi }: typeof import('wrap-ansi') = createRequire(import.meta.url)('wrap-ansi');
   const glued = line.replace(unbreakablePattern, (phrase) => phrase.replaceAll(' ', glue));
   return wrapAnsi(glued, columns).replaceAll(glue, ' ').split('\n');
+}
+
+function rowLabel(valid: Validity | null, name: string): string {
+  const word = valid === null ? '-' : styled(valid, 'word');
+  const padding = ' '.repeat('INVALID'.length - widthOf(word));
+  return `  ${word}${padding}  ${escapeControl(name)}  `;
 }
 
 /** Cuts text to one line. */

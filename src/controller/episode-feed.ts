@@ -7,8 +7,14 @@ import { traitsOf } from '../history/operation-traits.ts';
 export type EndedEpisode = Pick<Episode, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs'>;
 
 /**
+ * Live output holds back an episode for at most this long, to keep the order or to summarize
+ * repeats. A fault that lasts longer is therefore printed after later ones.
+ */
+export const maxHoldNs = 30e9;
+
+/**
  * Finds the *episodes* (faults and hard cases) in a growing history, for progress output. Each
- * episode is returned once, in order, after it has ended.
+ * episode is returned once, after it has ended.
  */
 export class EpisodeFeed {
   /** All episodes before this index have been handed out, so a long run reads only its tail. */
@@ -24,8 +30,11 @@ export class EpisodeFeed {
     const openIndex = hardCase?.type === 'invoke' ? hardCase.index : history.length;
 
     const episodes = findEpisodes(tail, traitsOf(history));
-    const open = episodes.findIndex(({ index, endNs }) => endNs >= nowNs || index >= openIndex);
-    const ended = isComplete || open < 0 ? episodes : episodes.slice(0, open);
+    const hasEnded = ({ index, endNs }: Episode): boolean => endNs < nowNs && index < openIndex;
+    const awaited = episodes.find((episode) => !hasEnded(episode) && nowNs - episode.startNs < maxHoldNs);
+    const ended = isComplete
+      ? episodes
+      : episodes.filter((episode) => hasEnded(episode) && episode.index < (awaited?.index ?? openIndex));
     const fresh = ended.filter(({ index }) => !this.#taken.has(index));
     for (const { index } of fresh) {
       this.#taken.add(index);

@@ -116,6 +116,7 @@ describe('a swarm in a test', () => {
       expect(result.assertValid).toThrow(
         expect.objectContaining({ shrunk: result.shrunk, message: expect.stringContaining(report) }),
       );
+      expect(result.assertValid).toThrow(/ runs: ([1-9] valid, )?[1-9] invalid\./);
       expect([...types]).toEqual(expect.arrayContaining(['log', 'swarm', 'phase', 'run', 'shrink']));
       const [checked, replayed] = await Promise.all([check(folder), replay(folder, { runsDir })]);
       expect(checked).toMatchObject({ status: 1, valid: false });

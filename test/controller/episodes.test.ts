@@ -98,3 +98,28 @@ it('records elections and catching up, but neither the first leader nor the usua
   const reactions = eventsOf(recorded, 'reaction').map(({ time, value }) => `${time} ${value.node} ${value.kind}`);
   expect(reactions).toEqual(['13 n2 elected', '20 n1 caught-up']);
 });
+
+it('does not let a long fault hold back later ones', () => {
+  const operations = [kill(1, 90, 'n4'), kill(2, 3, 'n2'), write(40, 41), write(98, 99)]
+    .flat()
+    .sort((a, b) => a.time! - b.time!)
+    .map((operation, index) => ({ ...operation, index }));
+  const feed = new EpisodeFeed();
+  const takeAt = (nowNs: number) =>
+    feed.take(
+      operations.filter(({ time }) => time! <= nowNs),
+      { isComplete: false },
+    );
+  expect(takeAt(41e9)).toMatchObject([{ title: 'kill n2' }]);
+  expect(takeAt(99e9)).toMatchObject([{ title: 'kill n4' }]);
+});
+
+it('does not treat a fault without an effect as a repeat of one with an effect', () => {
+  const [effective, idle] = findEpisodes(history).filter(({ title }) => title === 'kill the leader n1');
+  expect(idle!.kind).not.toBe(effective!.kind);
+});
+
+it('says how many of the faults belong to hard cases', () => {
+  const { faults, hardCases } = analyzeHistory(history, {});
+  expect(countFaultsAndActions(faults, hardCases)).toBe('6 faults (2 within hard cases)');
+});

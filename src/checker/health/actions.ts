@@ -2,10 +2,10 @@
 // A failed action is no anomaly, but it tests nothing. A fault can be injected *inside* an action,
 // when the node reaches a *breakpoint* such as a certain system call.
 
-import { plural } from '../../base/format.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type FaultRecord, formatList } from '../verdict.ts';
+import { type FaultRecord, formatList, type HardCaseRecord } from '../verdict.ts';
 
 /**
  * Reads the action from the nemesis operation that starts a fault. Undefined if it ran no action.
@@ -35,9 +35,16 @@ export function isPlainAction({ action }: FaultRecord): boolean {
 }
 
 /** Counts faults and actions separately, as in `11 faults and 90 operator actions`. */
-export function countFaultsAndActions(records: readonly FaultRecord[]): string {
+export function countFaultsAndActions(
+  records: readonly FaultRecord[],
+  hardCases: readonly Pick<HardCaseRecord, 'faults'>[] = [],
+): string {
   const actions = records.filter(isPlainAction).length;
-  const faults = plural(records.length - actions, 'fault');
+  // The verdict's line counts hard cases and other faults, so say how the two counts relate.
+  const indices = new Set(hardCases.flatMap((hardCase) => hardCase.faults));
+  const within = records.filter((record, index) => indices.has(index) && !isPlainAction(record)).length;
+  const faults =
+    plural(records.length - actions, 'fault') + (within === 0 ? '' : ` (${formatCount(within)} within hard cases)`);
   return actions === 0 ? faults : `${faults} and ${plural(actions, 'operator action')}`;
 }
 

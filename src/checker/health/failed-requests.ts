@@ -2,6 +2,7 @@
 // groups equal errors for summaries.
 
 import { formatCount, plural } from '../../base/format.ts';
+import { addToList } from '../../base/multimap.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { ErrorGroup } from '../verdict.ts';
@@ -157,8 +158,10 @@ function shortMessage(
     return `${invocation.f}: timed out`;
   }
   const line = mask(redactedMessage.replace(/ at [\w.-]+:\d+: /, ': ')).replaceAll(/\s+/g, ' ');
-  // A long message keeps its end, which has the cause.
-  return line.replace(/^(.{150}).{10,}(.{80})$/, '$1…$2');
+  // A long message keeps its end, which has the cause. It is cut at spaces, if any are near.
+  const start = line.slice(0, 150).replace(/ \S{0,30}$/, '');
+  const end = line.slice(-80).replace(/^\S{0,30} /, '');
+  return line.length < 240 ? line : `${start} … ${end}`;
 }
 
 /**
@@ -213,6 +216,23 @@ export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]):
   return [...merged.values()].sort((a, b) => b.count - a.count || (describeError(a) < describeError(b) ? -1 : 1));
 }
 
+/**
+ * Merges errors that differ only in the details after a semicolon, such as which peers were
+ * unreachable. It does not suit a service, whose logged causes are among those details.
+ */
+function mergeVariants<Group extends ErrorGroup>(groups: readonly Group[]): Group[] {
+  const variants = new Map<string, Group[]>();
+  for (const group of groups) {
+    addToList(variants, [group.message.split('; ')[0], group.status, group.source].join(), group);
+  }
+  return mergeErrors(
+    [...variants.values()].flatMap((similar) => {
+      const { message, example = message } = similar[0]!;
+      return similar.length === 1 ? similar : similar.map((group) => ({ ...group, message, example }));
+    }),
+  );
+}
+
 export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 'source'>): string {
   return source === undefined ? message : `${message} (at ${source})`;
 }
@@ -232,7 +252,7 @@ export function describeErrors(
   kind: keyof typeof maxListedErrors = 'service',
 ): string[] {
   const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
-  const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
+  const sorted = (kind === 'replicated' ? mergeVariants(groups) : groups).toSorted((a, b) => rank(a) - rank(b));
   const lines = sorted.slice(0, maxListedErrors[kind]).map((group) => {
     const { message, example, source, count, afterFinalRestart: late, seed } = group;
     const suffix = example !== undefined && count > 1 ? ', or similar' : '';

@@ -65,7 +65,7 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
     if (results === null) {
       return { valid: null, headline: 'not checked' };
     }
-    const size = `${countFaultsAndActions(results.faults)} · ${describeOperationCounts(results.stats)}`;
+    const size = `${countFaultsAndActions(results.faults, results.hardCases)} · ${describeOperationCounts(results.stats)}`;
     return { valid: results.valid, headline: headlineOf(results), size };
   } catch (error) {
     return { valid: null, headline: asChaosError(error, folder).message };

@@ -34,7 +34,7 @@ export function verdictHeader(
   const size = [
     ...(hasMeasurableTimes(stats) ? [formatDuration(durationNs!)] : []),
     plural(operations, 'operation'),
-    countFaultsAndActions(faults),
+    countFaultsAndActions(faults, results.hardCases),
   ];
 
   const badge = live === 'running' ? html`<span class="badge running">running</span>` : verdictBadge(valid);

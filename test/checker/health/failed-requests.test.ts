@@ -37,3 +37,22 @@ it('lists three kinds of errors for a replicated system', () => {
   const groups = [...'abcdef'].map((message) => ({ message, count: 1 }));
   expect(describeErrors(groups, 'replicated').filter((line) => line.includes('×'))).toHaveLength(3);
 });
+
+it('lists errors that differ only in their details as one kind, unless they are those of a service', () => {
+  const groups = [
+    { message: 'leadership was lost', count: 5 },
+    { message: 'leadership was lost; cannot reach #', count: 2 },
+  ];
+  expect(describeErrors(groups, 'replicated')).toEqual(['7 × leadership was lost, or similar']);
+  expect(describeErrors(groups, 'service')).toHaveLength(2);
+});
+
+it('shortens a long error between words', () => {
+  const error = { code: 'refused', message: 'unreachable '.repeat(30) };
+  const history: Operation[] = [
+    { index: 0, process: 0, type: 'invoke', f: 'read', value: null },
+    { index: 1, process: 0, type: 'fail', f: 'read', value: null, error },
+  ];
+  const [group] = groupErrors(failedRequests(requestsOf(history), undefined, String), -1);
+  expect(group?.message).toContain(' unreachable … unreachable ');
+});
