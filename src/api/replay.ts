@@ -245,7 +245,7 @@ function dumpMismatch({ test, historySha256 }: SimulatedOriginal, run: StoredRun
   if (dump === undefined || !differs || isDifferentBuild(test.versions)) {
     return null;
   }
-  const cause = `the migration command left other data in ${dump.name} than for the original run`;
+  const cause = `the migration command produced different initial data in ${dump.name} than in the original run`;
   return new ChaosError('replay-differs', `the replay's history differs, and ${cause}`, {
     remedy: 'Replay where the original result is cached, or keep times and random values out of the migrations.',
   });

@@ -52,7 +52,7 @@ export function requireNamedCode(stored: GuardedOptions, named: readonly Guarded
       }
       if (!allowed.map(normalize).includes(normalize(reference))) {
         const flag = `--${name} ${shellQuote(reference)}`;
-        throw new UsageError('bad-option', `${source} requires ${flag}, which your options do not name`, {
+        throw new UsageError('bad-option', `${source} requires ${flag}, which you did not pass`, {
           remedy: `If you trust it, pass ${flag}.`,
         });
       }

@@ -50,6 +50,18 @@ export function formatBytes(bytes: number): string {
   return `${formatDecimal(bytes / 1e6, 1)} MB`;
 }
 
+/** These roles exist only in a joint configuration, and their names alone say little. */
+const jointRoles: ReadonlyMap<string, string> = new Map([
+  ['incoming', 'voter in the new configuration only'],
+  ['outgoing', 'voter in the old configuration only'],
+  ['demoted', 'becoming a learner'],
+]);
+
+/** Formats a member of a cluster, such as `n1` for a voter, or `n3 (learner)`. */
+export function formatMember({ id, role }: { readonly id: string; readonly role: string }): string {
+  return role === 'voter' ? id : `${id} (${jointRoles.get(role) ?? role})`;
+}
+
 function formatDecimal(value: number, digits: number): string {
   return String(Number(value.toFixed(digits)));
 }

@@ -51,7 +51,10 @@ export async function retestOptions(
     const declared = definition.options?.[name];
     const isPlain = numeric.test(value) || [redacted, declared?.default, ...(declared?.values ?? [])].includes(value);
     if (!isPlain && !(request && isDrawn(request, values.seed ?? 0, name, value))) {
-      throw new UsageError('bad-option', `the ledger sets --option ${name}, which your options do not`);
+      throw new UsageError(
+        'bad-option',
+        `the ledger sets --option ${name} for this failure, but your nightly test does not set that option`,
+      );
     }
   }
   const merged = { ...Object.fromEntries(kept), ...current };

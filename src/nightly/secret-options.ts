@@ -76,7 +76,8 @@ function exportOption(exported: Map<string, string>, name: string, value: string
   }
   if ((exported.get(name) ?? value) !== value) {
     throw new UsageError('bad-test', `the option ${name} is secret, so all nightly tests must give it the same value`, {
-      remedy: 'Move the secret to an option of its own. If it is none, list the `values` of the option in the system.',
+      remedy:
+        'Move the secret to an option of its own. If the value is not a secret, list the allowed `values` of the option in the system definition.',
     });
   }
   exported.set(name, value);

@@ -136,11 +136,11 @@ export function checkAckDelivered(node: string, position: number, isDelivered: b
  * Checks that a message is delivered no more often than it was broadcast. A broadcast that was
  * reported to its caller as a definite failure must never be delivered.
  */
-export function checkRejectedNotDelivered(node: string, isRejected: boolean): Verdict {
-  if (!isRejected) {
+export function checkRejectedNotDelivered(node: string, isExcess: boolean): Verdict {
+  if (!isExcess) {
     return null;
   }
-  const sentence = `${node} reports a definite failure for a message that is delivered`;
+  const sentence = `a message is delivered more often than it was broadcast, not counting broadcasts that failed definitely (noticed on ${node})`;
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 

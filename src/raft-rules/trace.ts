@@ -9,6 +9,8 @@ export interface TraceLine {
   readonly boot: number;
 }
 
+import { formatMember } from '../base/format.ts';
+
 /** The node has started. `wallMs` is its wall-clock time in milliseconds since the Unix epoch. */
 export interface StartTrace extends TraceLine {
   readonly event: 'start';
@@ -169,5 +171,5 @@ export type TraceEvent =
 
 /** Formats a member list, such as `n1, n2, n3 (learner)`. */
 export function formatTracedMembers(members: readonly TracedMember[]): string {
-  return members.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)).join(', ');
+  return members.map(formatMember).join(', ');
 }

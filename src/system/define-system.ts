@@ -91,7 +91,7 @@ function* replacementConflicts({ actions, observer }: Fields, existingNodes: str
     yield `actions.removeMember: ${existingNodes} cannot be wiped`;
   }
   if (removeMember !== undefined && observer !== undefined) {
-    yield 'actions.removeMember: the rules of an observer would blame a wiped node for what it has lost';
+    yield 'actions.removeMember cannot be combined with an observer: a removed node is wiped, which the observer would report as data loss';
   }
 }
 

@@ -62,7 +62,7 @@ export class Obstacles {
       ([message, { remedy, nodes }], index) => `\n  ${index + 1}. ${[...nodes].join(', ')}: ${message}\n     ${remedy}`,
     );
     return new UsageError('not-simulated', `${system} cannot be simulated:${items.join('')}`, {
-      remedy: 'Code that did not run may have more obstacles. See docs/guides/backends.md.',
+      remedy: 'The list may be incomplete, because it covers only the code that ran. See docs/guides/backends.md.',
     });
   }
 }

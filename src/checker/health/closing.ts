@@ -187,7 +187,7 @@ export function closingWarnings(history: readonly Operation[]): string[] {
 }
 
 const reducedLoadWarning =
-  "operations kept failing after the faults, so recovery was shown only with one at a time: the system is slow to recover or has lost capacity, --rate is too high, or a conflict needs `new Refused(reason, 'conflict')`";
+  "operations kept failing after the faults, so recovery was shown only under a reduced load of one operation at a time: the system is slow to recover or has lost capacity, --rate is too high, or a conflict needs `new Refused(reason, 'conflict')`";
 
 const slowdown = 10;
 const slowNs = 250e6;

@@ -94,7 +94,7 @@ function verdictOf(
   const reasons = [
     errors > 0 && `${plural(errors, 'error')}, all excused: ${formatList(shares)}`,
     notChecked > 0 &&
-      `${plural(notChecked, 'error')} of unknown meaning not checked, such as those of a driver or of fetch`,
+      `${plural(notChecked, 'error')} not checked, because the harness cannot classify errors such as those thrown by a driver or by fetch`,
   ];
   return { valid: true, untested: true, reason: reasons.filter(Boolean).join('; ') };
 }
@@ -196,7 +196,7 @@ function describeCircumstance(failure: FailedRequest, disruptions: readonly Disr
     .sort((a, b) => a.endNs - b.endNs)
     .at(-1);
   if (last === undefined) {
-    return earlier.length === 0 ? 'without any fault' : 'although writes were only delayed';
+    return earlier.length === 0 ? 'without any fault' : 'although the only faults so far were delayed writes';
   }
   return overlap(last, failure)
     ? `although only an optional dependency was away (${last.description})`

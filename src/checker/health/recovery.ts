@@ -1,7 +1,7 @@
 // The liveness check after the faults. The controller probes every node and records a `recovery`
 // event. This file turns that into a verdict and, if it is invalid, into the likeliest reason.
 
-import { plural } from '../../base/format.ts';
+import { formatMember, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import type { RecoveryValue, ReportedState, UnresponsiveNode } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent, isEventStart, lastEvent } from '../../history/events.ts';
@@ -304,7 +304,7 @@ function findLeader(states: States): (ReportedState & { readonly id: string }) |
 
 /**
  * Describes an unfinished membership change: `the leader n3 had not finished a membership change,
- * with n1 (incoming) and n2 (outgoing)`. Returns null if there was none.
+ * with n1 (becoming a learner)`. Returns null if there was none.
  */
 function describeMembershipChange({ membersAfterMs, states = {} }: RecoveryValue): string | null {
   const leader = findLeader(states);
@@ -315,7 +315,7 @@ function describeMembershipChange({ membersAfterMs, states = {} }: RecoveryValue
   if (membersAfterMs !== null || changing.length === 0) {
     return null;
   }
-  const roles = changing.map((member) => `${member.id} (${member.role})`);
+  const roles = changing.map(formatMember);
   return `the leader ${leader.id} had not finished a membership change, with ${formatList(roles)}`;
 }
 
@@ -370,7 +370,7 @@ function describeState(state: ReportedState | null): string {
     return 'did not respond';
   }
   const term = state.term ? ` in term ${state.term}` : '';
-  const roles = state.members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];
+  const roles = state.members?.map(formatMember) ?? [];
   const cluster = roles.length === 0 ? '' : `, in a cluster of ${formatList(roles)}`;
   return `${describeLeadership(state)}${term}${describeLog(state)}${cluster}`;
 }

@@ -48,7 +48,11 @@ function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult 
   }
   const excuse = inconclusiveWaits[outcome];
   if (excuse !== undefined) {
-    return { valid: 'unknown', reason: `the replicas are apart, with ${positions}: ${excuse}`, anomalies: [] };
+    return {
+      valid: 'unknown',
+      reason: `the replicas have not applied up to the same index, with ${positions}: ${excuse}`,
+      anomalies: [],
+    };
   }
   if (outcome === 'timeout') {
     return diverged(`without faults or load, they stayed apart for ${timeoutMs / 1000} s: ${positions}`, index, nodes);
@@ -60,7 +64,7 @@ function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult 
 
   const reason =
     nodes.length === 1
-      ? 'the only node never had two digests at one index'
+      ? 'there is only one node, and it never reported two different state digests for the same log index'
       : `${nodes.length} nodes had equal digests at equal indexes, also in the end`;
   return { valid: true, reason, anomalies: [] };
 }

@@ -82,7 +82,7 @@ export function checkOffsets(history: Iterable<Operation>): CheckerResult {
     if (topic.blindFinalPoll !== undefined) {
       return [
         'unknown',
-        `a final poll (operation #${topic.blindFinalPoll}) has no cursor, so it shows no end of a log; assign and seek first`,
+        `a final poll (operation #${topic.blindFinalPoll}) has no cursor, so it does not show where any partition ends; assign and seek first`,
       ];
     }
     if (unseen > 0) {

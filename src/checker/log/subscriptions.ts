@@ -45,7 +45,7 @@ export function checkSubscriptions(history: readonly Operation[]): CheckerResult
   if (doubt !== undefined) {
     return { valid: 'unknown', reason: doubt, anomalies: [], stats };
   }
-  const reason = `open subscriptions delivered a last write ${plural(stats.reached, 'time')}, and reported ${plural(stats.ended, 'error')}`;
+  const reason = `after the faults, subscriptions that were still open delivered a new write ${plural(stats.reached, 'time')}, and reported ${plural(stats.ended, 'error')}`;
   return { valid: true, untested: stats.reached === 0, reason, anomalies: [], stats };
 }
 

@@ -64,7 +64,10 @@ export function checkWatch(history: Iterable<Operation>): CheckerResult {
     if (delivered === 0) {
       return ['unknown', 'no acknowledged event was delivered, so there is nothing to check'];
     }
-    const note = compacted === 0 ? '' : `; ${formatCount(compacted)} more were compacted unseen`;
+    const note =
+      compacted === 0
+        ? ''
+        : `; ${formatCount(compacted)} more were removed by compaction before a watcher received them`;
     return [true, `watchers got ${plural(delivered, 'acknowledged event')} once, in order and without gaps${note}`];
   });
 }

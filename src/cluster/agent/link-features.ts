@@ -37,7 +37,8 @@ export async function checkLinkFeatures(
   if (features.includes('duplication')) {
     await filter.apply({ ...noLinkFaults, duplicated: { [unusedAddress]: 0.5 } }).catch((thrown: unknown) => {
       throw new ChaosError('no-duplication', `cannot duplicate packets: ${asChaosError(thrown, 'nft').message}`, {
-        remedy: 'The kernel of the Docker host needs nft_dup_ipv4 and nft_numgen. Otherwise choose another fault=.',
+        remedy:
+          'The kernel of the Docker host needs nft_dup_ipv4 and nft_numgen. Without them, choose another network fault, as in --nemesis network:fault=delay.',
       });
     });
   }

@@ -154,7 +154,7 @@ async function checkPartition(link: AgentLink, address: string): Promise<string>
 
 async function checkFreezer({ docker, hasFreezer }: Engine, containerId: string): Promise<string> {
   if (!hasFreezer) {
-    return 'only by SIGSTOP, and not of Compose services; for the freezer, run this rootless engine under systemd and cgroup v2';
+    return 'nodes can be paused only with SIGSTOP, and Compose services not at all; to enable `docker pause`, run this rootless engine under systemd and cgroup v2';
   }
   const container = docker.getContainer(containerId);
   await changeState(container, 'pause');

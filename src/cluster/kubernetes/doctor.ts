@@ -31,7 +31,7 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
   const rights = await check(
     'rights',
     () => requireRights(kubectl, roles, existing),
-    () => `those of ${roles.join(' and ')}`,
+    () => `you have all permissions of the role ${roles.join(' and the role ')}`,
   );
 
   // A missing optional right is reported, but does not fail the check.
@@ -39,7 +39,7 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
   const role = existing ? 'raft-chaos-delete-pod' : 'raft-chaos-jobs';
   await check(`optional rights for ${option}`, () =>
     requireRights(kubectl, [role], existing).then(
-      () => `those of ${role}`,
+      () => `you have all permissions of the role ${role}`,
       ({ message }: Error) => message,
     ),
   );

@@ -250,7 +250,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     // The pattern /^$/ is how a system asks to keep no files.
     const wantsFiles = keepFiles !== undefined && keepFiles.source !== '^$';
     if (wantsFiles && tracker.dataMounts.length === 0) {
-      this.options.log(`keepFiles matches nothing in ${name}: it has no whole volume in /data`);
+      this.options.log(
+        `keepFiles matches nothing in ${name}: files are kept only from volumes that are mounted at or below /data without a subPath`,
+      );
     }
 
     const process = new ContainerProcess(tracker, port, this.options.log);

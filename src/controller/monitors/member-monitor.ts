@@ -9,6 +9,7 @@
 // So a *dispute* between two nodes counts only if both commit everything that either had in its log
 // when it began, and then keep their members for a long time, while no fault affects them.
 
+import { formatMember } from '../../base/format.ts';
 import type { Deadline } from '../../base/ports/clock.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { formatList } from '../../checker/verdict.ts';
@@ -130,6 +131,7 @@ function describeMembers({ members }: ReportedStatus): string | null {
   if (!Array.isArray(members) || members.length === 0) {
     return null;
   }
-  const suffixOf = (role: string): string => (comparedRoles.includes(role) ? ` (${role})` : '');
-  return formatList(members.map((member) => `${member?.id}${suffixOf(member?.role)}`).sort());
+  return formatList(
+    members.map((member) => (comparedRoles.includes(member?.role) ? formatMember(member) : `${member?.id}`)).sort(),
+  );
 }

@@ -71,7 +71,7 @@ export const pause: NemesisKind = {
 
 function createFault(nodes: readonly string[], method: PauseMethod, cluster: Cluster): Fault {
   return {
-    description: `${nodes.join(' ')} (${method})`,
+    description: `${nodes.join(' ')} (${method === 'freezer' ? 'like docker pause' : 'with SIGSTOP'})`,
     verb: 'pause',
     effects: [{ kind: 'paused', nodes }],
     leavesQuorum: leavesQuorum(cluster, nodes),

@@ -106,7 +106,10 @@ export class ApplicationMonitor {
       onLeaderMessage: (term, position) => {
         const appendedIn = this.#terms.get(position) ?? term;
         if (appendedIn !== term) {
-          report('current-leader', `gets a message of its job of term ${term} appended in term ${appendedIn}`);
+          report(
+            'current-leader',
+            `broadcast a message from a leader-only job in term ${term}, but it was appended in term ${appendedIn}`,
+          );
         }
       },
 

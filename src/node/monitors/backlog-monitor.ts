@@ -57,7 +57,7 @@ export class BacklogMonitor {
       if (nowMs > read.appliedMs + confirmMs && isCalmSince(read.startMs - confirmMs)) {
         const waitedMs = Math.round(nowMs - read.startMs);
         this.#report(
-          `keeps a read waiting for ${waitedMs} ms, at position ${position}, although its backlog ended at ${read.position}`,
+          `keeps a read waiting for ${waitedMs} ms, although it has applied up to position ${position} and the read needs at most ${read.position}`,
         );
       }
     }

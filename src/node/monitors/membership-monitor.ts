@@ -9,6 +9,7 @@
 // - A leader does not promote a learner that is still restoring a snapshot.
 // - Nodes that have committed the same entries have the same members.
 
+import { formatMember } from '../../base/format.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { MembershipCall } from '../../probe/context.ts';
 import { differingMembers } from '../../probe/members.ts';
@@ -140,7 +141,7 @@ export class MembershipMonitor {
     if (commitIndex === this.#commitIndex && ![...this.#calls].some((call) => wants(call, current, target))) {
       this.#report(
         node,
-        `begins to change the members from ${format(current)} to ${format(target)}, which no caller wants`,
+        `begins to change the members from ${format(current)} to ${format(target)}, although no pending request asks for that change`,
       );
     }
   }
@@ -193,5 +194,5 @@ function wants(call: MembershipCall, current: Configuration, target: Configurati
 }
 
 function format(members: Configuration): string {
-  return members.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)).join(' ');
+  return members.map(formatMember).join(' ');
 }

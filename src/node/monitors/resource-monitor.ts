@@ -138,7 +138,9 @@ export class ResourceMonitor {
     }
     const added = after.role.name === 'leader' ? after.log.slice(before.log.last + 1, after.log.last) : [];
     if (added.some(({ kind }) => kind === 'message')) {
-      this.#report(`accepts a message as leader, although it has ${unapplied} to apply, which is over its limit`);
+      this.#report(
+        `accepts a message as leader, although its backlog of ${unapplied} unapplied messages exceeds its limit`,
+      );
     }
 
     // A follower may exceed its limit by a few full pipelines of entries: some are already in

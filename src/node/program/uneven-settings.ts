@@ -37,7 +37,10 @@ export async function unevenSettings(
     const raft = new Raft({ ...config, onNotice: () => {} }, { clock, disk, network });
     await raft.start();
     await sleep(clock, 3 * timing.electionTimeoutMs[1]);
-    assert(raft.status().lastIndex === 0, `a founder with other ${name} than the rest takes part in their log`);
+    assert(
+      raft.status().lastIndex === 0,
+      `an initial member accepts log entries, although its settings for ${name} differ from those of the other members`,
+    );
     await raft.stop({ graceful: false });
   }
   return harmlessVariation(settings, random);

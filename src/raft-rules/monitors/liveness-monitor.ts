@@ -151,7 +151,11 @@ export class LivenessMonitor {
     const member = latestConfiguration(state).findIndex(({ id }) => id === from);
     const mode = state.role.name === 'leader' ? state.role.progress[member]?.mode : undefined;
     if (mode?.name === 'snapshot' && mode.snapshot.index === index && mode.offset !== received) {
-      this.#report('stalled', state, `continues its snapshot at byte ${mode.offset}, although ${from} has ${received}`);
+      this.#report(
+        'stalled',
+        state,
+        `continues to send its snapshot from byte ${mode.offset}, although ${from} has received ${received} bytes`,
+      );
     }
   }
 

@@ -38,7 +38,7 @@ it('reports a node that commits with other members, although it is cured later',
 it('reports a node that stays in a joint configuration of the same nodes', () => {
   const members = [...fewer, { id: 'n2', role: 'outgoing' }];
   expect(violationsWith((second) => ({ commitIndex: second, members }))).toEqual([
-    expect.stringContaining('n3 reports n1, n2 (outgoing) and n3'),
+    expect.stringContaining('n3 reports n1, n2 (voter in the old configuration only) and n3'),
   ]);
 });
 

@@ -139,7 +139,7 @@ describe('lanes', () => {
     expect(marks.map(({ kind, description, count }) => [kind, description, count])).toEqual([
       ['snapshot', '30', 3],
       ['installed', '90', 1],
-      ['members', 'n1, n2 (incoming)', 1],
+      ['members', 'n1, n2 (voter in the new configuration only)', 1],
     ]);
   });
 
