@@ -141,7 +141,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
     writeFileSync(join(project, 'package.json'), '{}');
     install(project, 'raft');
     const example = readFileSync(join(root, 'examples/library/core/main.ts'), 'utf8');
-    writeFileSync(join(project, 'core.mts'), example.replace("'raft-chaos/raft'", "'@raft-chaos/raft'"));
+    writeFileSync(join(project, 'core.mts'), example.replaceAll("'raft-chaos/raft", "'@raft-chaos/raft"));
     expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, 'core.mts')).toBe('');
     const page = readFileSync(join(project, 'node_modules/@raft-chaos/raft/docs/raft/core.md'), 'utf8');
     expect(runNode(project, 'core.mjs')).toBe(/```text\n(.*?)```/s.exec(page)?.[1]);

@@ -15,7 +15,12 @@ describe.skipIf(!(await needsDocker()))('a power cut in Docker', { timeout: 240_
     ['ignored-error', 'power:at=1:for=1,disk:fault=eio:at=0:for=1.5', /^A response despite a failed fsync: /],
     // The file has all ids, so one of them may match by chance.
     ['unsynced-contents', cut, /^Possibly a missing fsync: .* to \/data\/db /],
-    ['unawaited-sync', `${cut},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: .* to \/data\/db /],
+    // The syncs must outlast the cut. Otherwise it may lose only a write whose sync has not begun.
+    [
+      'unawaited-sync',
+      `${cut},disk:fault=slow:delay=20s:at=0:for=3`,
+      /^A response before the end of fsync: .* to \/data\/db /,
+    ],
   ])('shows the mistake %s', async (style, nemesis, expected) => {
     expect((await explain(style, nemesis)).cause).toMatch(expected);
   });
