@@ -58,9 +58,9 @@ function testPlantedBugs(cases: typeof plantedBugs, options: TestOptions = {}): 
     }
     expect(results?.valid, results?.summary).toBe(false);
     // The sentence names two operations, or one and the value that replaced it, or the node that
-    // violated a Raft invariant.
+    // violated a Raft invariant or did not recover.
     const [{ kind = '', operations = [], nodes = [] } = {}] = results?.anomalies ?? [];
-    expect(isProtocolRule(kind) ? nodes.length + 1 : operations.length).toBeGreaterThanOrEqual(2);
+    expect(isProtocolRule(kind) || kind === 'no-recovery' ? nodes.length + 1 : operations.length).toBeGreaterThanOrEqual(2);
   });
 }
 

@@ -131,7 +131,7 @@ describe('raft-chaos nightly', { tags: 'integration' }, () => {
 
   it('resumes after SIGINT and SIGKILL, with the same findings as an uninterrupted run', { tags: 'slow' }, async () => {
     const interrupted = start(argsOf('resumable', 'nightly'));
-    await interrupted.waitForStderr(' invalid');
+    await interrupted.waitForStderr(' INVALID');
     interrupted.kill('SIGINT');
     await interrupted.finished;
 
