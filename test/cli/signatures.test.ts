@@ -35,7 +35,7 @@ it('two bugs keep their signatures in untraced, stored and shrunk runs', { tags:
 
     // The duplicate alone needs fewer requests, so its smallest run would have no crash.
     const context = { interrupt: new Interrupt(), emit: () => {} };
-    const shrunk = await shrinkPath(runs[0]!.folder, { system, runsDir, budget: 5 }, context, crash.id);
+    const shrunk = await shrinkPath(runs[0]!.folder, { system, runsDir, budget: 30 }, context, crash.id);
     expect(shrunk).toMatchObject({ run: { signatures } });
   });
 });

@@ -93,7 +93,7 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
   // Each shard gets two of the eight tests, with one batch each.
   const tests = JSON.stringify([{ concurrency: [3, 4, 5, 6, 7, 8, 9, 10] }]);
   const nightly = command(`nightly ${jobFlags(4)} ${buggy} --tests ${tests} --seeds 25 --seed 5 --json`);
-  await expect.poll(() => logOf(2), { ...pollOptions, interval: 300 }).toContain(' invalid');
+  await expect.poll(() => logOf(2), { ...pollOptions, interval: 300 }).toContain(' INVALID');
   await kubectl(`delete pod ${shardSelector(2)}`);
 
   const { id, failures, warnings, missingShards } = await recordOf(nightly, 1);
@@ -153,7 +153,7 @@ it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
 
 it('a deleted pod reports the bug that it has found, even if its retry never does', async () => {
   const nightly = command(`nightly ${jobFlags(1)} ${buggy} --budget 1h --seed 5 --json`);
-  await expect.poll(() => logOf(1), pollOptions).toContain(' invalid');
+  await expect.poll(() => logOf(1), pollOptions).toContain(' INVALID');
   await kubectl(`delete pod ${shardSelector(1)}`);
   nightly.kill('SIGINT');
   expect((await recordOf(nightly, 1)).failures[0]?.system).toBe('raft with bug lost-ack');
