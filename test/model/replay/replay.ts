@@ -195,7 +195,9 @@ class ScriptedCluster {
     this.#boots[id] = boot;
     this.#requests.forget(id);
     const config = configsOf(this.#scope)[id]!;
-    this.#nodes[id] = new ScriptedNode(config, boot, disk, this.#protocol, (to, message) => {
+    this.#nodes[id] = new ScriptedNode(config, boot, disk, this.#protocol, (to, sent) => {
+      // The model restores a snapshot at once, whereas a driver reports a lag until it has.
+      const message = sent.kind === 'append-accepted' ? { ...sent, applyLag: null } : sent;
       this.#network.push({ from: id, to: this.#names.indexOf(to), message });
     });
   }

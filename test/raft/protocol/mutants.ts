@@ -148,8 +148,11 @@ function withoutJoint({ state, effects }: Transition): Transition {
   };
 }
 
+/** Other entries must stay the same objects, because the tracer takes a copy for a new entry. */
 function settleEntry(entry: Entry): Entry {
-  return entry.kind === 'configuration' ? { ...entry, configuration: settle(entry.configuration) } : entry;
+  return entry.kind === 'configuration' && isJoint(entry.configuration)
+    ? { ...entry, configuration: settle(entry.configuration) }
+    : entry;
 }
 
 function settleEffect(effect: Effect): Effect {
